@@ -12,8 +12,9 @@
 #include <arm_neon.h>
 #endif
 
-#define BLOCK      64u  /* bytes */
-#define AVX2_BLOCK 256u /* likewise */
+#define BLOCK      64u   /* bytes */
+#define AVX2_BLOCK 256u  /* likewise */
+#define AVX512_MIN 4096u /* likewise */
 
 typedef uint8_t vector __attribute__((vector_size(16), aligned(1), may_alias));
 
@@ -75,6 +76,18 @@ count_avx2(const uint8_t *at, size_t blocks)
 	avx2_store(lanes, sums);
 	return count + lanes[0] + lanes[1] + lanes[2] + lanes[3];
 }
+
+/* at is aligned to a cache line, because each load would span two otherwise. */
+static __attribute__((target("avx512f,avx512vpopcntdq"))) uint64_t
+count_avx512(const uint8_t *at, size_t blocks)
+{
+	__m512i sums = _mm512_setzero_si512();
+#pragma GCC unroll 4
+	for (size_t i = 0; i < blocks; i++)
+		sums = _mm512_add_epi64(sums,
+					_mm512_popcnt_epi64(_mm512_load_si512(at + i * BLOCK)));
+	return (uint64_t)_mm512_reduce_add_epi64(sums);
+}
 #endif
 
 static uint64_t
@@ -83,7 +96,12 @@ count_bytes(const uint8_t *at, size_t len)
 	uint64_t count = 0;
 	size_t done = 0;
 #ifdef __x86_64__
-	if (len >= AVX2_BLOCK && has_avx2()) {
+	if (len >= AVX512_MIN && __builtin_cpu_supports("avx512vpopcntdq")) {
+		for (; (uintptr_t)(at + done) % BLOCK != 0; done++)
+			count += (uint64_t)__builtin_popcount(at[done]);
+		count += count_avx512(at + done, (len - done) / BLOCK);
+		done = len - (len - done) % BLOCK;
+	} else if (len >= AVX2_BLOCK && has_avx2()) {
 		count = count_avx2(at, len / AVX2_BLOCK);
 		done = len - len % AVX2_BLOCK;
 	}

@@ -42,18 +42,33 @@ store_hll(struct server *server, struct span name, const struct hll *h, struct r
 
 /* ---- PFADD ---- */
 
-/* Most elements change nothing, and checking that first saves copying a dense value. */
-static bool
-dense_has_all(struct span value, const struct call *call)
+/* Edits the registers in place. Most elements change nothing, and then the key is not written. */
+static void
+add_to_dense(struct server *server, const struct call *call, struct span value,
+	     struct resp_writer *w)
 {
-	if (hll_is_sparse(value))
-		return false;
+	uint8_t *bytes = NULL;
+	int64_t changes = 0;
 	for (uint32_t i = 2; i < call->argc; i++) {
 		struct hll_mark mark = hll_mark(call->argv[i]);
-		if (hll_dense_get(value.at + HLL_HEADER_SIZE, mark.index) < mark.value)
-			return false;
+		if (hll_dense_get(value.at + HLL_HEADER_SIZE, mark.index) >= mark.value)
+			continue;
+		if (bytes == NULL)
+			bytes = keyspace_resize(server->keys, &call->key, value.len,
+						server->unix_ms);
+		if (bytes == NULL) {
+			reply_out_of_memory(w);
+			return;
+		}
+		value.at = bytes;
+		hll_dense_set(bytes + HLL_HEADER_SIZE, mark.index, mark.value);
+		changes++;
 	}
-	return true;
+	if (changes > 0) {
+		hll_invalidate_count(bytes);
+		keyspace_count_changes(server->keys, changes - 1);
+	}
+	resp_integer(w, changes > 0);
 }
 
 static void
@@ -67,8 +82,8 @@ cmd_pfadd(struct server *server, struct call *call, struct resp_writer *w)
 	if (e == NULL) {
 		hll_init(&h);
 		hll_invalidate_count(h.bytes);
-	} else if (dense_has_all(entry_value(e), call)) {
-		resp_integer(w, 0);
+	} else if (!hll_is_sparse(entry_value(e))) {
+		add_to_dense(server, call, entry_value(e), w);
 		return;
 	} else if (!hll_load(&h, entry_value(e))) {
 		resp_error(w, ERROR_CORRUPT);

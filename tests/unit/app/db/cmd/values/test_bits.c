@@ -163,11 +163,31 @@ START_TEST(overflow_wraps_saturates_or_fails)
 }
 END_TEST
 
+START_TEST(long_strings_are_counted_at_any_alignment)
+{
+	static uint8_t bytes[20000];
+	struct prng prng;
+	prng_seed(&prng, 105);
+	for (size_t i = 0; i < sizeof(bytes); i++)
+		bytes[i] = (uint8_t)prng_next(&prng);
+	for (size_t first = 0; first < 200; first++) {
+		size_t last = first + prng_below(&prng, sizeof(bytes) - first);
+		uint64_t count = 0;
+		for (size_t i = first; i <= last; i++)
+			count += (uint64_t)__builtin_popcount(bytes[i]);
+		ck_assert_uint_eq(
+			bits_count((struct span){bytes, sizeof(bytes)}, 8 * first, 8 * last + 7),
+			count);
+	}
+}
+END_TEST
+
 int
 main(void)
 {
 	return RUN_CASES("bits", counts_and_positions_are_those_of_the_model,
 			 combined_strings_are_those_of_the_model,
 			 a_field_holds_what_was_written_and_its_neighbours_stay,
-			 behind_the_end_there_are_zeros, overflow_wraps_saturates_or_fails);
+			 behind_the_end_there_are_zeros, overflow_wraps_saturates_or_fails,
+			 long_strings_are_counted_at_any_alignment);
 }
