@@ -10,6 +10,7 @@
 #include "app/db/store/lookahead.h"
 #include "app/db/store/order.h"
 #include "app/db/store/stream.h"
+#include "app/db/store/time_index.h"
 #include "app/db/store/tree_fill.h"
 #include "proto/base/assert.h"
 #include "proto/base/compiler.h"
@@ -32,7 +33,7 @@ encoding_name(enum encoding encoding)
 
 /* ---- life ---- */
 
-/* Creates a collection without items. A timed hash gets its zset from the caller. */
+/* Creates a collection without items. A timed hash gets its times from the caller. */
 static ALWAYS_INLINE struct collection *
 create_as(struct allocator *a, const struct collection *form)
 {
@@ -269,9 +270,14 @@ bool
 collection_remove(struct allocator *a, const struct collection_rules *rules, struct collection *c,
 		  struct tree_cursor *at)
 {
-	if (c->timed && (!tree_own(a, &c->items, at) ||
-			 zset_remove(a, rules, c->times, tree_item(at).name) == PUT_FULL))
-		return false;
+	if (c->timed) {
+		if (!tree_own(a, &c->items, at))
+			return false;
+		struct item field = tree_item(at);
+		DASSERT(field.key == name_key(rules, field.name));
+		if (!time_index_remove(a, c, (struct field_id){(uint32_t)field.key, field.name}))
+			return false;
+	}
 	return tree_remove(a, &c->items, at);
 }
 
@@ -285,7 +291,7 @@ collection_timed(struct allocator *a, const struct collection_rules *rules,
 	if (timed == NULL)
 		return NULL;
 	timed->items = tree_ref(&c->items);
-	timed->times = collection_create(a, VALUE_ZSET);
+	timed->times = time_index_create(a);
 	if (timed->times != NULL && reshape(a, rules, &timed->items, pairs_by_hash))
 		return timed;
 	collection_destroy(a, timed);
@@ -503,17 +509,6 @@ zset_put_found(struct allocator *a, const struct collection_rules *rules, struct
 	if (blob != NULL)
 		blob_release(a, blob);
 	return added ? PUT_NEW : PUT_FULL;
-}
-
-bool
-zset_own(struct allocator *a, const struct collection_rules *rules, struct collection *c,
-	 struct span name)
-{
-	struct tree_cursor at;
-	struct zset_place place;
-	return !zset_find(rules, c, name, NULL, &place) ||
-	       (own_score(a, c, name, place.score, &at) &&
-		(is_small_zset(c) || tree_own(a, &c->items, &place.at)));
 }
 
 /* The steps that can fail come first. */

@@ -8,7 +8,7 @@
  *     zset       small   scores: by score, then name; names by linear search. Scores have four
  *                        bytes as long as all are integers
  *                else    scores, and items: by hash of the name, with the score as value
- *     hash with times    items: by hash of the name, and a zset beside it (field_times.h)
+ *     hash with times    items: by hash of the name, and their times beside it (time_index.h)
  *     stream             items: nodes of entries; more trees for its groups (stream.h)
  *
  * - Rule "No empty collections". A key never has an empty collection: the caller that removes the
@@ -71,7 +71,7 @@ struct collection {
 	/* The struct is allocated without this union where neither is needed. */
 	union {
 		struct tree scores;       /* of a zset */
-		struct collection *times; /* of a timed hash: a zset, maybe empty (field_times.h) */
+		struct collection *times; /* of a timed hash: maybe empty (time_index.h) */
 	};
 };
 _Static_assert(offsetof(struct collection, scores) == 16, "small collections are counted in bytes");
@@ -119,7 +119,7 @@ collection_order(struct collection *c)
 bool collection_find(const struct collection_rules *rules, struct collection *c, struct span name,
 		     struct tree_cursor *at);
 /* Adds a copy of name, in a hash with value. Returns PUT_NEW, PUT_OLD if name existed (a hash's
- * value is replaced), or PUT_FULL if there is no memory. */
+ * value is replaced), or PUT_FULL if there is no memory. A timed hash needs field_put(). */
 enum put_result collection_put(struct allocator *a, const struct collection_rules *rules,
 			       struct collection *c, struct span name, struct span value);
 /* These two do the same with a hint for the name (lookahead.h), which may be NULL. */
@@ -168,10 +168,6 @@ bool zset_score(const struct collection_rules *rules, struct collection *c, stru
 /* Adds the member (PUT_NEW) or changes its score (PUT_OLD). score must not be NaN. */
 enum put_result zset_put(struct allocator *a, const struct collection_rules *rules,
 			 struct collection *c, struct span name, double score);
-/* Unshares the member's nodes, so that zset_remove() of it cannot fail. Returns false if there is
- * no memory. */
-bool zset_own(struct allocator *a, const struct collection_rules *rules, struct collection *c,
-	      struct span name);
 /* Returns PUT_OLD if it removed the member, PUT_NEW if there was none, PUT_FULL without memory. */
 enum put_result zset_remove(struct allocator *a, const struct collection_rules *rules,
 			    struct collection *c, struct span name);

@@ -43,7 +43,8 @@ parts_of(const struct collection *collection, struct parts *p)
 		p->trees[p->count++] = &c->items;
 	if (zset != NULL) {
 		p->trees[p->count++] = &zset->scores;
-		p->trees[p->count++] = p->index = &zset->items;
+		p->trees[p->count++] = &zset->items;
+		p->index = zset == c ? &zset->items : NULL;
 	} else if (c->type == VALUE_STREAM) {
 		list_stream(stream_of(c), p);
 	}
@@ -126,7 +127,7 @@ unshare(struct allocator *a, const struct collection_rules *rules, struct collec
 	for (unsigned i = 0; i < p.count; i++)
 		if (!tree_unshare(a, p.trees[i]))
 			return false;
-	return !has_index || zset_index_names(a, rules, p.times != NULL ? p.times : c);
+	return !has_index || zset_index_names(a, rules, c);
 }
 
 struct collection *
@@ -247,6 +248,8 @@ collection_check(const struct collection *c)
 	if (c->timed) {
 		ASSERT(c->type == VALUE_HASH && p.times != NULL && p.times->type == VALUE_ZSET);
 		ASSERT(collection_count(p.times) <= c->items.count);
+		ASSERT(p.times->items.count ==
+		       (p.times->scores.shape.scattered ? p.times->scores.count : 0));
 	}
 	if (c->type == VALUE_STREAM)
 		stream_check((const struct stream_value *)c);

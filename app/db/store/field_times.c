@@ -1,45 +1,59 @@
-/* app/db/store/field_times.c - times are the scores of a zset. A double can represent only 53 bits
- * exactly, so a time is stored as the double's bits: sign and magnitude of its distance from
- * MIDDLE_MS. Doubles sort like these bits. */
+/* app/db/store/field_times.c - finds fields by name, and keeps the hash and its index in step. */
 #include "app/db/store/field_times.h"
 
-#include <string.h>
-
-#include "app/db/store/order.h"
+#include "app/db/store/collection_forms.h"
 #include "proto/base/assert.h"
 
-#define MIDDLE_MS (UINT64_C(1) << 62)
+#define KEYS_AT_ONCE 256u
 
-double
-field_time_score(uint64_t at_ms)
-{
-	double score;
-	if (at_ms == 0) /* 0 would mean that no field expires */
-		at_ms = 1;
-	if (at_ms > FIELD_TIME_MAX)
-		at_ms = FIELD_TIME_MAX;
-	uint64_t bits = at_ms >= MIDDLE_MS ? at_ms - MIDDLE_MS : SIGN_BIT | (MIDDLE_MS - at_ms);
-	memcpy(&score, &bits, sizeof(score));
-	return score;
-}
-
+/* 0 would mean that no field expires. */
 static uint64_t
-score_time(double score)
+within_limits(uint64_t at_ms)
 {
-	uint64_t bits;
-	memcpy(&bits, &score, sizeof(bits));
-	return bits & SIGN_BIT ? MIDDLE_MS - (bits & ~SIGN_BIT) : MIDDLE_MS + bits;
+	return at_ms == 0 ? 1 : at_ms > FIELD_TIME_MAX ? FIELD_TIME_MAX : at_ms;
 }
 
 /* ---- reading ---- */
 
+struct field {
+	struct field_id id;
+	bool exists, is_twin; /* time_index.h */
+};
+
+static struct field
+field_named(const struct collection_rules *rules, const struct collection *c, struct span name)
+{
+	struct field f = {.id = {name_key(rules, name), name}};
+	struct tree_cursor at;
+	for (tree_find(&c->items, f.id.hash, (struct span){NULL, 0}, &at);
+	     !tree_at_end(&at) && leaf_key(at.at[0].node, at.at[0].index) == f.id.hash;
+	     tree_next(&at)) {
+		bool same = span_equal(tree_item(&at).name, name);
+		f.exists |= same;
+		f.is_twin |= !same;
+	}
+	return f;
+}
+
 uint64_t
 field_time(const struct collection_rules *rules, struct collection *c, struct span name)
 {
-	double score;
-	if (!hash_has_times(c) || !zset_score(rules, c->times, name, &score))
+	struct tree_cursor at;
+	if (!hash_has_times(c))
 		return FIELD_FOREVER;
-	return score_time(score);
+	struct field_id id = {name_key(rules, name), name};
+	uint64_t at_ms = time_index_get(c, id);
+	/* The time may be that of a twin of a field that does not exist. */
+	return at_ms != FIELD_FOREVER && tree_find(&c->items, id.hash, name, &at) ? at_ms
+										  : FIELD_FOREVER;
+}
+
+bool
+field_has_expired(const struct collection *c, struct tree_cursor *at, uint64_t now_ms)
+{
+	struct item field = tree_item(at);
+	return field_times_first(c) <= now_ms &&
+	       time_index_get(c, (struct field_id){(uint32_t)field.key, field.name}) <= now_ms;
 }
 
 void
@@ -48,11 +62,18 @@ field_times_begin(const struct collection *c, struct tree_cursor *at)
 	tree_seek(&c->times->scores, 0, at);
 }
 
+struct span
+field_times_name(const struct collection *c, const struct tree_cursor *at)
+{
+	struct tree_cursor field;
+	time_index_field(c, at, &field);
+	return tree_item(&field).name;
+}
+
 uint64_t
 field_times_at(struct tree_cursor *at)
 {
-	struct item item = tree_item(at);
-	return score_time(item_score(&item));
+	return leaf_key(at->at[0].node, at->at[0].index);
 }
 
 uint64_t
@@ -71,7 +92,7 @@ field_times_over(const struct collection *c, uint64_t now_ms)
 	struct tree_cursor at;
 	if (now_ms == 0 || field_times_first(c) > now_ms)
 		return 0;
-	zset_seek_score(c->times, field_time_score(now_ms), true, &at);
+	tree_find(&c->times->scores, within_limits(now_ms) + 1, (struct span){NULL, 0}, &at);
 	return tree_rank(&at);
 }
 
@@ -82,6 +103,7 @@ field_times_next_over(const struct collection *c, uint64_t now_ms, struct tree_c
 	if (now_ms == 0 || field_times_first(c) > now_ms)
 		return false;
 	field_times_begin(c, at);
+	time_index_field(c, at, at);
 	*name = tree_item(at).name;
 	return true;
 }
@@ -90,12 +112,12 @@ bool
 field_find(const struct collection_rules *rules, struct collection *c, struct span name,
 	   uint64_t now_ms, struct tree_cursor *at)
 {
-	return collection_find(rules, c, name, at) && field_is_live(rules, c, name, now_ms);
+	return collection_find(rules, c, name, at) && field_is_live(c, at, now_ms);
 }
 
 #define REMOVALS_PER_SEARCH 8u /* they take about the same time */
 
-/* A small zset has no tree by name. */
+/* A small index has no tree by field. */
 bool
 field_times_are_skipped(const struct collection *c, uint64_t over, uint64_t fields)
 {
@@ -105,28 +127,29 @@ field_times_are_skipped(const struct collection *c, uint64_t over, uint64_t fiel
 
 /* Returns the rank in items of a field that has this rank in one of the trees of times. */
 static uint64_t
-rank_of_timed(const struct collection_rules *rules, struct collection *c, const struct tree *times,
-	      uint64_t rank)
+rank_of_timed(const struct collection *c, const struct tree *times, uint64_t rank)
 {
 	struct tree_cursor timed, field;
 	tree_seek(times, rank, &timed);
-	bool there = collection_find(rules, c, tree_item(&timed).name, &field);
-	ASSERT(there);
+	struct item item = tree_item(&timed);
+	if (times == &c->times->scores)
+		time_index_field(c, &timed, &field);
+	else
+		tree_find(&c->items, item.key, item.name, &field);
 	return tree_rank(&field);
 }
 
-/* Fields without a time come first. Both trees by name have the same order, so the difference of a
+/* Fields without a time come first. The fields and the times by field have the same order, so the difference of a
  * field's two ranks is the number of such fields before it. */
 uint64_t
-field_live_rank(const struct collection_rules *rules, struct collection *c, uint64_t over,
-		uint64_t nth)
+field_live_rank(const struct collection *c, uint64_t over, uint64_t nth)
 {
 	uint64_t low = 0, high = c->times->items.count, lasting = c->items.count - high;
 	if (nth >= lasting)
-		return rank_of_timed(rules, c, &c->times->scores, over + nth - lasting);
+		return rank_of_timed(c, &c->times->scores, over + nth - lasting);
 	while (low < high) {
 		uint64_t middle = low + (high - low) / 2;
-		if (rank_of_timed(rules, c, &c->times->items, middle) - middle <= nth)
+		if (rank_of_timed(c, &c->times->items, middle) - middle <= nth)
 			low = middle + 1;
 		else
 			high = middle;
@@ -138,14 +161,11 @@ bool
 field_times_remove_over(struct allocator *a, const struct collection_rules *rules,
 			struct collection *c, uint64_t now_ms)
 {
-	struct tree_cursor at, item;
+	struct tree_cursor at;
 	struct span name;
-	while (field_times_next_over(c, now_ms, &at, &name)) {
-		bool there = collection_find(rules, c, name, &item);
-		ASSERT(there);
-		if (!collection_remove(a, rules, c, &item))
+	while (field_times_next_over(c, now_ms, &at, &name))
+		if (!collection_remove(a, rules, c, &at))
 			return false;
-	}
 	return true;
 }
 
@@ -163,40 +183,34 @@ field_times_live(struct allocator *a, const struct collection_rules *rules,
 /* ---- writing ---- */
 
 static bool
-set_time(struct allocator *a, const struct collection_rules *rules, struct collection *c,
-	 struct span name, uint64_t at_ms)
+set_time(struct allocator *a, struct collection *c, struct field f, uint64_t at_ms)
 {
-	if (at_ms == FIELD_FOREVER)
-		return !hash_has_times(c) || zset_remove(a, rules, c->times, name) != PUT_FULL;
-	return zset_put(a, rules, c->times, name, field_time_score(at_ms)) != PUT_FULL;
-}
-
-/* Removes a field's time. This cannot fail, because zset_own() was called before, or the time has
- * just been set. */
-static void
-drop_owned_time(struct allocator *a, const struct collection_rules *rules, struct collection *c,
-		struct span name)
-{
-	enum put_result result = zset_remove(a, rules, c->times, name);
-	ASSERT(result != PUT_FULL);
+	return at_ms == FIELD_FOREVER
+		       ? time_index_remove(a, c, f.id)
+		       : time_index_set(a, c->times, f.id, f.is_twin, within_limits(at_ms));
 }
 
 static enum put_result
-put(struct allocator *a, const struct collection_rules *rules, struct collection *c,
-    struct span name, struct span value, uint64_t at_ms)
+put_timed(struct allocator *a, const struct collection_rules *rules, struct collection *c,
+	  struct span name, struct span value, uint64_t at_ms)
 {
-	uint64_t before_ms = field_time(rules, c, name);
+	struct field f = field_named(rules, c, name);
+	if (!f.exists && f.is_twin && !time_index_admit_twin(a, c, f.id.hash))
+		return PUT_FULL;
+	uint64_t before_ms = f.exists ? time_index_get(c, f.id) : FIELD_FOREVER;
 	bool ends = at_ms != FIELD_FOREVER, ended = before_ms != FIELD_FOREVER;
 	/* The time is set first: if that failed after the value was set, the field would never
 	 * expire. */
-	if (ends ? !set_time(a, rules, c, name, at_ms)
-		 : ended && !zset_own(a, rules, c->times, name))
+	if (ends ? !set_time(a, c, f, at_ms) : ended && !time_index_own(a, c, f.id))
 		return PUT_FULL;
 	enum put_result result = collection_put(a, rules, c, name, value);
-	if (result == PUT_FULL ? ends && !ended : ended && !ends)
-		drop_owned_time(a, rules, c, name);
-	else if (result == PUT_FULL && ends)
-		(void)!set_time(a, rules, c, name, before_ms);
+	if (result == PUT_FULL ? ends && !ended : ended && !ends) {
+		bool removed =
+			time_index_remove(a, c, f.id); /* it is owned, or has just been set */
+		ASSERT(removed);
+	} else if (result == PUT_FULL && ends) {
+		(void)!set_time(a, c, f, before_ms);
+	}
 	return result;
 }
 
@@ -214,39 +228,89 @@ bool
 field_set_time(struct allocator *a, const struct collection_rules *rules, struct collection **c,
 	       struct span name, uint64_t at_ms)
 {
-	if (at_ms == FIELD_FOREVER || (*c)->timed)
-		return set_time(a, rules, *c, name, at_ms);
+	if ((*c)->timed)
+		return set_time(a, *c, field_named(rules, *c, name), at_ms);
+	if (at_ms == FIELD_FOREVER)
+		return true;
 	struct collection *timed = collection_timed(a, rules, *c);
 	if (timed == NULL)
 		return false;
-	bool set = set_time(a, rules, timed, name, at_ms);
+	bool set = set_time(a, timed, field_named(rules, timed, name), at_ms);
 	replace(a, c, timed, set);
 	return set;
 }
 
 bool
+field_times_load(struct allocator *a, const struct collection_rules *rules,
+		 struct collection **times, struct span name, uint64_t at_ms)
+{
+	if (*times == NULL)
+		*times = time_index_create(a);
+	return *times != NULL &&
+	       time_index_set(a, *times, (struct field_id){name_key(rules, name), name}, false,
+			      within_limits(at_ms));
+}
+
+/* Replaces the one time that the twins with this hash share by their own. */
+static bool
+correct_twins(struct allocator *a, const struct collection_rules *rules, struct collection *c,
+	      uint32_t hash, struct collection *by_name)
+{
+	struct tree_cursor at, time;
+	tree_find(&c->items, hash, (struct span){NULL, 0}, &at);
+	for (; !tree_at_end(&at) && tree_item(&at).key == hash; tree_next(&at)) {
+		struct field f = {{hash, tree_item(&at).name}, .exists = true, .is_twin = true};
+		if (!time_index_remove(a, c, f.id) ||
+		    (collection_find(rules, by_name, f.id.name, &time) &&
+		     !set_time(a, c, f, load_le64(tree_item(&time).value.at))))
+			return false;
+	}
+	return true;
+}
+
+static bool
+correct_all_twins(struct allocator *a, const struct collection_rules *rules, struct collection *c,
+		  struct collection *by_name)
+{
+	uint64_t keys[KEYS_AT_ONCE], before = UINT64_MAX;
+	struct tree_cursor at;
+	tree_seek(&c->items, 0, &at);
+	for (unsigned count; (count = tree_keys(&at, KEYS_AT_ONCE, keys)) > 0;)
+		for (unsigned i = 0; i < count; before = keys[i++])
+			if (keys[i] == before &&
+			    !correct_twins(a, rules, c, (uint32_t)before, by_name))
+				return false;
+	return true;
+}
+
+bool
 field_times_attach(struct allocator *a, const struct collection_rules *rules, struct collection **c,
-		   struct collection *times)
+		   struct collection *times, struct collection *by_name)
 {
 	struct collection *timed = collection_timed(a, rules, *c);
-	collection_destroy(a, timed != NULL ? timed->times : times);
-	if (timed == NULL)
-		return false;
-	timed->times = times;
-	replace(a, c, timed, true);
-	return true;
+	bool done = timed != NULL;
+	collection_destroy(a, done ? timed->times : times);
+	if (done) {
+		timed->times = times;
+		done = correct_all_twins(a, rules, timed, by_name);
+		replace(a, c, timed, done);
+	}
+	collection_destroy(a, by_name);
+	return done;
 }
 
 enum put_result
 field_put(struct allocator *a, const struct collection_rules *rules, struct collection **c,
 	  struct span name, struct span value, uint64_t at_ms)
 {
-	if (at_ms == FIELD_FOREVER || (*c)->timed)
-		return put(a, rules, *c, name, value, at_ms);
+	if ((*c)->timed)
+		return put_timed(a, rules, *c, name, value, at_ms);
+	if (at_ms == FIELD_FOREVER)
+		return collection_put(a, rules, *c, name, value);
 	struct collection *timed = collection_timed(a, rules, *c);
 	if (timed == NULL)
 		return PUT_FULL;
-	enum put_result result = put(a, rules, timed, name, value, at_ms);
+	enum put_result result = put_timed(a, rules, timed, name, value, at_ms);
 	replace(a, c, timed, result != PUT_FULL);
 	return result;
 }

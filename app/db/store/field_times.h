@@ -1,7 +1,7 @@
 /* app/db/store/field_times.h - hash fields with an expire time of their own.
  *
  *     hash --HEXPIRE--> timed hash:  items   every field and its value, by hash of the name
- *                                    times   a zset of the fields that have a time, by that time
+ *                                    times   the fields that have a time, by that time (time_index.h)
  *
  * - A hash whose fields never had a time has no memory for times. Once it has some, it keeps it.
  * - An expired field stays until it is removed. The functions below let readers skip it.
@@ -11,9 +11,8 @@
  * commands like that.
  */
 #pragma once
-#include "app/db/store/collection.h"
+#include "app/db/store/time_index.h"
 
-#define FIELD_FOREVER  UINT64_MAX            /* the field does not expire */
 #define FIELD_TIME_MAX ((uint64_t)INT64_MAX) /* later times are set to this one */
 
 /* Returns whether some field has an expire time. c may be NULL. */
@@ -29,20 +28,21 @@ uint64_t field_time(const struct collection_rules *rules, struct collection *c, 
 uint64_t field_times_first(const struct collection *c);
 /* Returns how many fields have expired. */
 uint64_t field_times_over(const struct collection *c, uint64_t now_ms);
-/* Finds the field that expired first, or returns false if none has. *name is valid until the hash
- * changes. */
+/* Sets *at, in c->items, to the field that expired first, or returns false if none has. *name is
+ * valid until the hash changes. */
 bool field_times_next_over(const struct collection *c, uint64_t now_ms, struct tree_cursor *at,
 			   struct span *name);
-/* Goes through all fields with a time, earliest first: tree_item() returns the name,
+/* Goes through all fields with a time, earliest first: field_times_name() returns the name,
  * field_times_at() the time, and tree_next() goes on. The hash must be a timed one. */
 void field_times_begin(const struct collection *c, struct tree_cursor *at);
+struct span field_times_name(const struct collection *c, const struct tree_cursor *at);
 uint64_t field_times_at(struct tree_cursor *at);
-/* Returns whether an existing field has not expired. */
+bool field_has_expired(const struct collection *c, struct tree_cursor *at, uint64_t now_ms);
+/* Returns whether the field at this cursor of c->items has not expired. */
 static inline bool
-field_is_live(const struct collection_rules *rules, struct collection *c, struct span name,
-	      uint64_t now_ms)
+field_is_live(const struct collection *c, struct tree_cursor *at, uint64_t now_ms)
 {
-	return !hash_has_times(c) || now_ms == 0 || field_time(rules, c, name) > now_ms;
+	return !hash_has_times(c) || !field_has_expired(c, at, now_ms);
 }
 
 /* As collection_find(), but expired fields are not found. */
@@ -52,8 +52,7 @@ bool field_find(const struct collection_rules *rules, struct collection *c, stru
  * over expired ones from a copy. */
 bool field_times_are_skipped(const struct collection *c, uint64_t over, uint64_t fields);
 /* Returns the rank in items of the nth field that is not among the over expired ones. */
-uint64_t field_live_rank(const struct collection_rules *rules, struct collection *c, uint64_t over,
-			 uint64_t nth);
+uint64_t field_live_rank(const struct collection *c, uint64_t over, uint64_t nth);
 /* Removes all expired fields. Returns false if memory ran out and some are left. */
 bool field_times_remove_over(struct allocator *a, const struct collection_rules *rules,
 			     struct collection *c, uint64_t now_ms);
@@ -67,12 +66,17 @@ struct collection *field_times_live(struct allocator *a, const struct collection
  * is no memory. */
 bool field_set_time(struct allocator *a, const struct collection_rules *rules,
 		    struct collection **c, struct span name, uint64_t at_ms);
-/* Returns the score that stands for a time in a hash's zset of times. */
-double field_time_score(uint64_t at_ms);
-/* Gives a hash without times those of a zset, whose members must be fields. It takes over the zset,
- * also if it returns false because there is no memory. *c changes as in field_set_time(). */
+/* A hash that is being loaded cannot tell twins (time_index.h) yet. So each time goes into an index
+ * of its own with this function, and also into a hash that maps the name to the time, in 8 bytes of
+ * little-endian order. *times is NULL at first. Returns false if there is no memory. */
+bool field_times_load(struct allocator *a, const struct collection_rules *rules,
+		      struct collection **times, struct span name, uint64_t at_ms);
+/* Gives a hash without times those of that index, and corrects the times of twins from by_name. It
+ * takes over both, also if it returns false because there is no memory. *c changes as in
+ * field_set_time(). */
 bool field_times_attach(struct allocator *a, const struct collection_rules *rules,
-			struct collection **c, struct collection *times);
+			struct collection **c, struct collection *times,
+			struct collection *by_name);
 /* Sets a field's value and time, which may be FIELD_FOREVER. *c may change. The result is as of
  * collection_put(). */
 enum put_result field_put(struct allocator *a, const struct collection_rules *rules,

@@ -74,7 +74,7 @@ cmd_hmget(struct server *server, struct call *call, struct resp_writer *w)
 		    !collection_find_hinted(&server->rules, c, call->argv[i],
 					    lookahead_hint(&ahead, &server->rules, c, i - 2),
 					    &at) ||
-		    !field_is_live(&server->rules, c, call->argv[i], server->unix_ms)) {
+		    !field_is_live(c, &at, server->unix_ms)) {
 			resp_null(w);
 			continue;
 		}
@@ -96,7 +96,7 @@ reply_all(struct server *server, struct call *call, bool fields, bool values, st
 	else
 		resp_array(w, count);
 	for (uint64_t i = 0; i < count; i += in_a_row) {
-		tree_seek(&v.c->items, hash_view_rank(server, &v, i), &at);
+		tree_seek(&v.c->items, hash_view_rank(&v, i), &at);
 		reply_items(server, &at, in_a_row, fields, values, w);
 	}
 	hash_see_end(&v);
@@ -259,8 +259,10 @@ put_number(struct call *call, struct members *m, struct span now, struct resp_wr
 {
 	if (!members_make(m, VALUE_HASH, w))
 		return false;
-	m->changed = collection_put(members_allocator(m), members_rules(m), m->c, call->argv[2],
-				    now) != PUT_FULL;
+	struct span name = call->argv[2];
+	m->changed = (m->c->timed ? hash_put(m, name, now, field_time(members_rules(m), m->c, name))
+				  : collection_put(members_allocator(m), members_rules(m), m->c,
+						   name, now)) != PUT_FULL;
 	bool full = !m->changed;
 	if (!members_end(m, w))
 		return false;

@@ -39,9 +39,9 @@ hash_view_count(const struct hash_view *v)
 }
 
 uint64_t
-hash_view_rank(const struct server *server, const struct hash_view *v, uint64_t nth)
+hash_view_rank(const struct hash_view *v, uint64_t nth)
 {
-	return v->over == 0 ? nth : field_live_rank(&server->rules, v->c, v->over, nth);
+	return v->over == 0 ? nth : field_live_rank(v->c, v->over, nth);
 }
 
 void
@@ -129,8 +129,7 @@ hash_fields_due(void *owner, const struct key *key, struct entry *entry, uint64_
 	while (!full && removed < EXPIRED_PER_STEP &&
 	       field_times_next_over(c, now_ms, &at, &field)) {
 		feed_words_add(server, &words, field);
-		full = !collection_find(&server->rules, c, field, &at) ||
-		       !collection_remove(server->data, &server->rules, c, &at);
+		full = !collection_remove(server->data, &server->rules, c, &at);
 		removed += !full;
 	}
 	feed_words_end(server, &words);
@@ -261,7 +260,7 @@ hash_feed_all_times(struct server *server, const struct entry *e)
 		     tree_next(&at))
 			t.left++;
 		for (; t.left > 0; tree_next(&first))
-			add_timed_field(&t, tree_item(&first).name);
+			add_timed_field(&t, field_times_name(c, &first));
 	}
 	server->feed.by_handler = by_handler;
 }

@@ -27,7 +27,7 @@ bool hash_see(struct server *server, struct call *call, enum value_type type, ui
 	      struct hash_view *v, struct resp_writer *w);
 /* These return the number of live items, and the rank of the nth one in collection_order(). */
 uint64_t hash_view_count(const struct hash_view *v);
-uint64_t hash_view_rank(const struct server *server, const struct hash_view *v, uint64_t nth);
+uint64_t hash_view_rank(const struct hash_view *v, uint64_t nth);
 void hash_see_end(struct hash_view *v);
 
 /* These are count field names among a call's arguments, step words apart. */

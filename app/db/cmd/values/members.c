@@ -577,7 +577,7 @@ static void
 add_drawn(void *owner, uint64_t rank)
 {
 	struct draw *d = owner;
-	d->ranks[d->count++] = hash_view_rank(d->server, d->view, rank);
+	d->ranks[d->count++] = hash_view_rank(d->view, rank);
 	if (d->count == DRAW_TOGETHER)
 		reply_drawn(d);
 }

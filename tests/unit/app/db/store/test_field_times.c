@@ -3,8 +3,10 @@
 #include "app/db/store/field_times.h"
 
 #include <stdio.h>
+#include <stdlib.h>
 #include <string.h>
 
+#include "app/db/store/collection_forms.h"
 #include "tests/unit/app/db/store/limited.h"
 #include "tests/unit/runner.h"
 
@@ -13,8 +15,10 @@
 #define TEXT_MAX  120u
 #define CALLS_MAX 6u
 #define NOW_MS    1000u
+#define TWINS     24u     /* names: pairs that have the same hash */
+#define TRIED     600000u /* names, among which about 40 pairs do */
 
-static const struct collection_rules rules = {
+static struct collection_rules rules = {
 	.hash_entries_max = 20, .hash_value_max = 64, .zset_entries_max = 20, .zset_value_max = 64};
 
 struct fact {
@@ -29,6 +33,8 @@ struct fixture {
 	struct collection *c, *held;
 	struct fact facts[NAMES], then[NAMES];
 	uint64_t refused;
+	bool has_twins;
+	uint32_t twins[TWINS]; /* the numbers in the first names */
 };
 
 static struct fixture f;
@@ -36,8 +42,37 @@ static struct fixture f;
 static struct span
 name_of(uint32_t n, char at[TEXT_MAX])
 {
-	int len = snprintf(at, TEXT_MAX, "%0*u", n % 9 == 8 ? 100 : 3, n); /* some are blobs */
+	if (f.has_twins && n < TWINS)
+		n = f.twins[n];
+	int len = snprintf(at, TEXT_MAX, "%0*u", n % 9 == 8 ? 100 : 3, n); /* some are long */
 	return (struct span){(uint8_t *)at, (size_t)len};
+}
+
+static int
+compare_words(const void *a, const void *b)
+{
+	uint64_t x = *(const uint64_t *)a, y = *(const uint64_t *)b;
+	return (x > y) - (x < y);
+}
+
+static void
+find_twins(void)
+{
+	static uint64_t tried[TRIED]; /* a hash, and below it the name's number */
+	char at[TEXT_MAX];
+	unsigned found = 0;
+	for (size_t i = 0; i < sizeof(rules.secret.words) / sizeof(rules.secret.words[0]); i++)
+		rules.secret.words[i] = prng_next(&f.prng);
+	for (uint32_t i = 0; i < TRIED; i++)
+		tried[i] = (uint64_t)name_key(&rules, name_of(NAMES + i, at)) << 32 | (NAMES + i);
+	qsort(tried, TRIED, sizeof(tried[0]), compare_words);
+	for (uint32_t i = 1; i < TRIED && found < TWINS; i++)
+		if (tried[i - 1] >> 32 == tried[i] >> 32) {
+			f.twins[found++] = (uint32_t)tried[i - 1];
+			f.twins[found++] = (uint32_t)tried[i++];
+		}
+	ck_assert_uint_eq(found, TWINS);
+	f.has_twins = true;
 }
 
 static struct span
@@ -57,10 +92,26 @@ check_live_ranks(struct collection *c, uint64_t now_ms)
 	if (over == 0 || !field_times_are_skipped(c, over, 0))
 		return;
 	for (uint64_t nth = 0; nth < collection_count(c) - over; nth++) {
-		uint64_t rank = field_live_rank(&rules, c, over, nth);
+		uint64_t rank = field_live_rank(c, over, nth);
 		tree_seek(&c->items, rank, &at);
 		ck_assert(!seen[rank] && field_time(&rules, c, tree_item(&at).name) > now_ms);
 		seen[rank] = true;
+	}
+}
+
+/* The walk by time names each field that has a time once. */
+static void
+check_walk(struct collection *c)
+{
+	bool seen[NAMES] = {false};
+	struct tree_cursor at, field;
+	if (!hash_has_times(c))
+		return;
+	for (field_times_begin(c, &at); !tree_at_end(&at); tree_next(&at)) {
+		struct span name = field_times_name(c, &at);
+		ck_assert(collection_find(&rules, c, name, &field) && !seen[tree_rank(&field)]);
+		ck_assert_uint_eq(field_time(&rules, c, name), field_times_at(&at));
+		seen[tree_rank(&field)] = true;
 	}
 }
 
@@ -70,6 +121,7 @@ compare(struct collection *c, const struct fact *facts, uint64_t now_ms)
 	uint64_t count = 0, over = 0, first_ms = FIELD_FOREVER;
 	collection_check(c);
 	check_live_ranks(c, now_ms);
+	check_walk(c);
 	for (uint32_t n = 0; n < NAMES; n++) {
 		const struct fact *fact = &facts[n];
 		char at[TEXT_MAX], value[TEXT_MAX];
@@ -99,6 +151,8 @@ compare(struct collection *c, const struct fact *facts, uint64_t now_ms)
 static uint64_t
 some_time(void)
 {
+	if (f.has_twins && prng_below(&f.prng, 2) == 0)
+		return NOW_MS;
 	return prng_below(&f.prng, 3) == 0 ? FIELD_FOREVER : 1 + prng_below(&f.prng, 2 * NOW_MS);
 }
 
@@ -177,9 +231,9 @@ end(void)
 	ck_assert_uint_eq(f.memory.table.used, 0);
 }
 
-START_TEST(fields_have_the_times_that_a_table_has)
+static void
+edit_at_random(void)
 {
-	begin();
 	for (unsigned i = 0; i < STEPS; i++) {
 		uint32_t n = (uint32_t)prng_below(&f.prng, i < STEPS / 4 ? 25 : NAMES);
 		uint64_t what = prng_below(&f.prng, 100), puts = i / (STEPS / 6) % 2 ? 25 : 55;
@@ -202,6 +256,50 @@ START_TEST(fields_have_the_times_that_a_table_has)
 	if (f.held != NULL)
 		ref_or_unref();
 	ck_assert_uint_eq(collection_memory(&f.memory.table, f.c, 0), f.memory.table.used);
+}
+
+START_TEST(fields_have_the_times_that_a_table_has)
+{
+	begin();
+	edit_at_random();
+	end();
+}
+END_TEST
+
+START_TEST(fields_whose_names_have_the_same_hash_keep_their_own_times)
+{
+	begin();
+	find_twins();
+	edit_at_random();
+	end();
+}
+END_TEST
+
+START_TEST(loaded_twins_get_their_own_times)
+{
+	struct allocator *a = &f.memory.table;
+	char at[TEXT_MAX], value[TEXT_MAX];
+	begin();
+	find_twins();
+	for (uint32_t count = 2; count <= NAMES; count += 1 + count / 2) {
+		struct collection *times = NULL, *by_name = collection_create(a, VALUE_HASH);
+		collection_destroy(a, f.c);
+		f.c = collection_create(a, VALUE_HASH);
+		for (uint32_t n = 0; n < count; n++) {
+			uint8_t time[sizeof(uint64_t)];
+			uint64_t at_ms = n == count / 2 ? NOW_MS : some_time();
+			struct span name = name_of(n, at);
+			f.facts[n] = (struct fact){true, n, at_ms};
+			collection_put(a, &rules, f.c, name, value_of(n, value));
+			if (at_ms == FIELD_FOREVER)
+				continue;
+			store_le64(time, at_ms);
+			collection_put(a, &rules, by_name, name, (struct span){time, sizeof(time)});
+			ck_assert(field_times_load(a, &rules, &times, name, at_ms));
+		}
+		ck_assert(field_times_attach(a, &rules, &f.c, times, by_name));
+		compare(f.c, f.facts, NOW_MS);
+	}
 	end();
 }
 END_TEST
@@ -280,7 +378,8 @@ int
 main(void)
 {
 	return RUN_CASES("field_times", fields_have_the_times_that_a_table_has,
-			 what_is_over_is_left_out_and_stays,
+			 fields_whose_names_have_the_same_hash_keep_their_own_times,
+			 loaded_twins_get_their_own_times, what_is_over_is_left_out_and_stays,
 			 a_hash_without_times_has_no_memory_for_them,
 			 times_are_kept_to_the_millisecond_however_late);
 }
