@@ -1,12 +1,11 @@
-/* proto/base/decimal.c - a mantissa of 64 bits times a power of ten up to 10^19 fits in 128 bits. So
- * the arithmetic is exact, and each result is rounded only once. */
+/* proto/base/decimal.c - a mantissa of 64 bits times a power of ten up to 10^19 fits in 128 bits.
+ * So the arithmetic is exact, and each result is rounded only once. */
 #include "proto/base/decimal.h"
 
 #include <float.h>
 #include <math.h>
 #include <stdbool.h>
 #include <stdint.h>
-#include <stdio.h>
 #include <string.h>
 
 #include "proto/base/compiler.h"
@@ -97,7 +96,7 @@ decimal_general(double value, unsigned precision, char at[DECIMAL_TEXT_MAX])
 	if (has_no_exponent && value == (double)(int64_t)value && (value != 0 || !signbit(value)))
 		return number_format((int64_t)value, at);
 	if (!has_no_exponent || size < 0.001)
-		return (size_t)snprintf(at, DECIMAL_TEXT_MAX, "%.*g", (int)precision, value);
+		return 0;
 	/* The doubles 0.1, 0.01 and 0.001 are rounded up, so these comparisons are exact. */
 	unsigned decimals = precision + (size < 0.1) + (size < 0.01);
 	for (unsigned whole = 0; (uint64_t)size >= tens[whole]; whole++)

@@ -1,7 +1,7 @@
 /* proto/base/decimal.h - floating-point numbers to and from text, with exactly the results of libc.
  *
  * Numbers of usual size take a fraction of libc's time, because integers of 128 bits suffice for
- * them. Functions that read leave other texts to the caller, whose rules for them differ.
+ * them. For all others the caller asks libc.
  */
 #pragma once
 #include <stddef.h>
@@ -9,8 +9,7 @@
 #define DECIMAL_TEXT_MAX 48
 
 /* These write as "%.*Lf" and "%.*g" do, without a terminating zero, and return the length.
- * decimal_fixed() returns 0 for a number that it does not handle. decimal_general() handles all,
- * with a precision from 1 to 17. */
+ * They return 0 for a number that they do not handle. precision is at least 1. */
 size_t decimal_fixed(long double value, unsigned decimals, char at[DECIMAL_TEXT_MAX]);
 size_t decimal_general(double value, unsigned precision, char at[DECIMAL_TEXT_MAX]);
 /* These read "[-]digits[.digits]" as strtod() and strtold() do, from at most len bytes. They stop

@@ -137,8 +137,8 @@ generate(struct decimal *d, uint64_t upper, int point, struct interval in)
 			return;
 		}
 	}
-	/* No digit of the whole part is the last one, so they are written at once. Neither is one of
-	 * the next four, if the rest behind those is still too large. */
+	/* No digit of the whole part is the last one, so they are written at once. Neither is one
+	 * of the next four, if the rest behind those is still too large. */
 	d->count = (int)number_format_unsigned(whole, d->digits);
 	while (in.width < one / 10000) {
 		unsigned __int128 product = (unsigned __int128)fraction * 10000;

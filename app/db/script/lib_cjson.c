@@ -229,7 +229,10 @@ encode_number(struct lua_bytes *b, const struct settings *s, int index)
 		lua_bytes_add(b, "nan", 3);
 	} else {
 		char *at = lua_bytes_room(b, DECIMAL_TEXT_MAX);
-		b->len += decimal_general(number, (unsigned)s->precision, at);
+		size_t len = decimal_general(number, (unsigned)s->precision, at);
+		if (len == 0)
+			len = (size_t)snprintf(at, DECIMAL_TEXT_MAX, "%.*g", s->precision, number);
+		b->len += len;
 	}
 }
 

@@ -1,8 +1,8 @@
 /* app/db/script/lua_numbers.c - converts between Lua's numbers and strings without libc.
  *
- * strtod() and sprintf() would take a fifth of a rate limiter's time. The linker therefore sends the
- * calls of two functions of Lua here (--wrap in meson.build). That covers tonumber(), tostring() and
- * arithmetic on strings. The operator .. and string.format() still use libc.
+ * strtod() and sprintf() would take a fifth of a rate limiter's time. The linker therefore sends
+ * the calls of two functions of Lua here (--wrap in meson.build). That covers tonumber(),
+ * tostring() and arithmetic on strings. The operator .. and string.format() still use libc.
  */
 #include <lua5.1/lua.h>
 #include <stdint.h>
@@ -26,6 +26,7 @@ void *lua_intern(lua_State *L, const char *at, size_t len) __asm__("luaS_newlstr
 
 int read_any_number(const char *text, lua_Number *number) __asm__("__real_luaO_str2d");
 int read_number(const char *text, lua_Number *number) __asm__("__wrap_luaO_str2d");
+int any_to_string(lua_State *L, struct value *value) __asm__("__real_luaV_tostring");
 int number_to_string(lua_State *L, struct value *value) __asm__("__wrap_luaV_tostring");
 
 int
@@ -39,9 +40,12 @@ int
 number_to_string(lua_State *L, struct value *value)
 {
 	char text[DECIMAL_TEXT_MAX];
-	if (value->type != LUA_TNUMBER)
-		return 0;
-	value->object = lua_intern(L, text, decimal_general(value->number, LUA_PRECISION, text));
+	size_t len = value->type == LUA_TNUMBER
+			     ? decimal_general(value->number, LUA_PRECISION, text)
+			     : 0;
+	if (len == 0)
+		return any_to_string(L, value);
+	value->object = lua_intern(L, text, len);
 	value->type = LUA_TSTRING;
 	return 1;
 }

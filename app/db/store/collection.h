@@ -174,8 +174,8 @@ enum put_result zset_remove(struct allocator *a, const struct collection_rules *
 /* Removes the item at this cursor of scores. Returns false if there is no memory. */
 bool zset_remove_at(struct allocator *a, const struct collection_rules *rules, struct collection *c,
 		    struct tree_cursor *at);
-/* Removes the count items that tree_run() has returned for this cursor of scores, whose path must be
- * unshared (tree_own()). Returns how many it removed: without memory only the first ones. */
+/* Removes the count items that tree_run() has returned for this cursor of scores, whose path must
+ * be unshared (tree_own()). Returns how many it removed: without memory only the first ones. */
 unsigned zset_remove_run(struct allocator *a, const struct collection_rules *rules,
 			 struct collection *c, struct tree_cursor *at, const struct item *run,
 			 unsigned count, bool backwards);

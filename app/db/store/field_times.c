@@ -139,8 +139,8 @@ rank_of_timed(const struct collection *c, const struct tree *times, uint64_t ran
 	return tree_rank(&field);
 }
 
-/* Fields without a time come first. The fields and the times by field have the same order, so the difference of a
- * field's two ranks is the number of such fields before it. */
+/* Fields without a time come first. The fields and the times by field have the same order, so the
+ * difference of a field's two ranks is the number of such fields before it. */
 uint64_t
 field_live_rank(const struct collection *c, uint64_t over, uint64_t nth)
 {

@@ -1,7 +1,7 @@
 /* app/db/store/field_times.h - hash fields with an expire time of their own.
  *
  *     hash --HEXPIRE--> timed hash:  items   every field and its value, by hash of the name
- *                                    times   the fields that have a time, by that time (time_index.h)
+ *                                    times   the fields that have a time (time_index.h)
  *
  * - A hash whose fields never had a time has no memory for times. Once it has some, it keeps it.
  * - An expired field stays until it is removed. The functions below let readers skip it.

@@ -5,7 +5,7 @@
  *
  *     lookahead_begin(&ahead, argv + 2, 1, argc - 2, false);
  *     for (i = 0; i < argc - 2; i++)
- *             collection_find_hinted(rules, c, argv[2 + i], lookahead_hint(&ahead, rules, c, i), &at);
+ *             hint = lookahead_hint(&ahead, rules, c, i);
  */
 #pragma once
 #include "app/db/store/collection.h"

@@ -608,8 +608,8 @@ drop_oldest(struct allocator *a, struct lazyfree *lazyfree, struct stream_value 
 	return true;
 }
 
-/* Returns how many live entries are to be removed from e on, which is live. Marks them as deleted if
- * pack is not NULL. e is then the first one that it has not passed, or the last of the node. */
+/* Returns how many live entries are to be removed from e on, which is live. Marks them as deleted
+ * if pack is not NULL. e is then the first one that it has not passed, or the last of the node. */
 static uint64_t
 mark_oldest(const struct stream_node *n, struct stream_entry *e, const struct stream_trim *trim,
 	    uint64_t too_many, uint8_t *pack)

@@ -25,8 +25,8 @@ struct collection *time_index_create(struct allocator *a);
 /* Call this before a twin is added to the hash. Returns false if there is no memory. */
 bool time_index_admit_twin(struct allocator *a, struct collection *c, uint32_t hash);
 
-/* For these four, the field must exist, or have been admitted if it is a twin. Those that edit return
- * false if there is no memory. After time_index_own(), time_index_remove() cannot fail. */
+/* For these four, the field must exist, or have been admitted if it is a twin. Those that edit
+ * return false if there is no memory. After time_index_own(), time_index_remove() cannot fail. */
 uint64_t time_index_get(const struct collection *c, struct field_id field);
 bool time_index_set(struct allocator *a, struct collection *times, struct field_id field,
 		    bool is_twin, uint64_t at_ms);

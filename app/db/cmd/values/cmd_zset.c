@@ -677,9 +677,9 @@ cmd_zlexcount(struct server *server, struct call *call, struct resp_writer *w)
 
 /* ---- removing ranges ---- */
 
-/* Removes want members from this rank on, or from the highest down. Unless w is NULL it replies with
- * them; with nested, each in an array with its score. Returns their number, which is less only if
- * memory ran out. */
+/* Removes want members from this rank on, or from the highest down. Unless w is NULL it replies
+ * with them; with nested, each in an array with its score. Returns their number, which is less only
+ * if memory ran out. */
 static ALWAYS_INLINE uint64_t
 remove_ranks(struct members *m, uint64_t from, bool highest, uint64_t want, bool nested,
 	     struct resp_writer *w)

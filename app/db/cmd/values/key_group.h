@@ -2,8 +2,8 @@
 #pragma once
 #include "app/db/exec/server_internal.h"
 
-/* Fills in the keys of the group that begins with the nth. The slots of the first group are known if
- * they were needed for locks. */
+/* Fills in the keys of the group that begins with the nth. The slots of the first group are known
+ * if they were needed for locks. */
 static inline void
 fetch_key_group(struct server *server, const struct call *call, uint32_t nth, uint32_t stride,
 		struct key keys[KEY_GROUP_MAX])

@@ -38,14 +38,15 @@ START_TEST(numbers_are_written_as_libc_writes_them)
 {
 	struct prng prng;
 	char ours[DECIMAL_TEXT_MAX + 1], theirs[DECIMAL_TEXT_MAX];
-	unsigned handled = 0;
+	unsigned handled = 0, handled_general = 0;
 	prng_seed(&prng, SEED);
 	for (unsigned i = 0; i < ROUNDS; i++) {
 		double value = draw(&prng);
 		unsigned digits = 1 + (unsigned)prng_below(&prng, 17);
 		ours[decimal_general(value, digits, ours)] = '\0';
 		snprintf(theirs, sizeof(theirs), "%.*g", (int)digits, value);
-		if (strcmp(ours, theirs) != 0)
+		handled_general += ours[0] != '\0';
+		if (ours[0] != '\0' && strcmp(ours, theirs) != 0)
 			ck_abort_msg("%a with %u digits: %s, not %s", value, digits, ours, theirs);
 		long double sum = i % 2 == 0 ? value : (long double)value + draw(&prng);
 		digits = (unsigned)prng_below(&prng, 20);
@@ -58,6 +59,7 @@ START_TEST(numbers_are_written_as_libc_writes_them)
 			ck_abort_msg("%La with %u decimals: %s, not %s", sum, digits, ours, theirs);
 	}
 	ck_assert_uint_gt(handled, ROUNDS / 4);
+	ck_assert_uint_gt(handled_general, ROUNDS / 4);
 }
 END_TEST
 
