@@ -9,6 +9,7 @@
 #include <string.h>
 
 #include "proto/base/compiler.h"
+#include "proto/base/span.h"
 
 /* Returns a negative number if a sorts before b. context is the one that sort() was given. */
 typedef int sort_compare(const void *a, const void *b, const void *context);
@@ -19,12 +20,13 @@ void sort(void *items, size_t count, size_t size, sort_compare *compare, const v
 
 #define SORT_BATCH_MIN 8u /* candidates that are sorted into the first ones together */
 
-/* [from, middle) and [middle, end) are in order. */
+/* The first half bytes of runs are in order, and so are the others. */
 static ALWAYS_INLINE void
-sort_merge(const uint8_t *from, const uint8_t *middle, const uint8_t *end, uint8_t *to, size_t size,
-	   sort_compare *compare, const void *context)
+sort_merge(struct span runs, size_t half, uint8_t *to, size_t size, sort_compare *compare,
+	   const void *context)
 {
-	const uint8_t *left = from, *right = middle;
+	const uint8_t *left = runs.at, *middle = left + half, *right = middle,
+		      *end = left + runs.len;
 	for (; left < middle && right < end; to += size) {
 		size_t step = compare(right, left, context) < 0 ? size : 0;
 		memcpy(to, step > 0 ? right : left, size);
@@ -46,8 +48,8 @@ sort_with_scratch(uint8_t *items, uint8_t *scratch, size_t count, size_t size,
 		for (size_t at = 0; at < count; at += 2 * run) {
 			size_t middle = at + run < count ? at + run : count;
 			size_t end = middle + run < count ? middle + run : count;
-			sort_merge(from + at * size, from + middle * size, from + end * size,
-				   to + at * size, size, compare, context);
+			sort_merge((struct span){from + at * size, (end - at) * size},
+				   (middle - at) * size, to + at * size, size, compare, context);
 		}
 		uint8_t *swap = from;
 		from = to;

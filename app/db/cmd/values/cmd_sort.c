@@ -174,7 +174,9 @@ struct pattern {
 static struct pattern
 pattern_of(struct span text)
 {
-	struct pattern p = {.is_element = text.len == 1 && text.at[0] == '#'};
+	struct pattern p = {.prefix = SPAN(""),
+			    .suffix = SPAN(""),
+			    .is_element = text.len == 1 && text.at[0] == '#'};
 	const uint8_t *star = text.len > 0 ? memchr(text.at, '*', text.len) : NULL;
 	if (star == NULL)
 		return p;
