@@ -66,9 +66,9 @@ def fields(seed: int, ids_max: float) -> dict[str, Field]:
 def commands(shape: Shape, request: str, count: int, arguments: dict[bytes, bytes], seed: int = 0,
              ids_max: float = math.inf) -> Iterator[list[bytes]]:
     """Fills in count requests, and yields the words of each command."""
-    draw, inputs = random.Random(1).random, {"v": "v" * shape.value, **fields(seed, ids_max)}
+    draw, value, inputs = random.Random(1).random, "v" * shape.value, fields(seed, ids_max)
     for i in range(count):
         k = int(draw() * shape.keys)
-        line = request.format(i=i, k=k, n=k + 1, r=int(draw() * 100), **inputs).encode()
+        line = request.format(i=i, k=k, n=k + 1, r=int(draw() * 100), v=value, **inputs).encode()
         for words in map(bytes.split, line.split(b" ; ")):
             yield [arguments.get(word, word) for word in words] if "@" in request else words

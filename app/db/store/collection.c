@@ -560,11 +560,11 @@ remove_names(struct allocator *a, const struct collection_rules *rules, struct c
 
 unsigned
 zset_remove_run(struct allocator *a, const struct collection_rules *rules, struct collection *c,
-		struct tree_cursor *at, const struct item *run, unsigned count, bool backwards)
+		struct tree_cursor *at, struct zset_run run)
 {
-	if (!is_small_zset(c))
-		count = remove_names(a, rules, c, run, count);
-	bool removed = count == 0 || tree_remove_run(a, &c->scores, at, count, backwards);
+	unsigned count =
+		is_small_zset(c) ? run.count : remove_names(a, rules, c, run.items, run.count);
+	bool removed = count == 0 || tree_remove_run(a, &c->scores, at, count, run.backwards);
 	ASSERT(removed);
 	return count;
 }
@@ -576,7 +576,7 @@ zset_remove_at(struct allocator *a, const struct collection_rules *rules, struct
 	if (!tree_own(a, &c->scores, at))
 		return false;
 	struct item item = tree_item(at);
-	return zset_remove_run(a, rules, c, at, &item, 1, false) == 1;
+	return zset_remove_run(a, rules, c, at, (struct zset_run){&item, 1, false}) == 1;
 }
 
 /* ---- any ---- */

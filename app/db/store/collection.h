@@ -174,11 +174,15 @@ enum put_result zset_remove(struct allocator *a, const struct collection_rules *
 /* Removes the item at this cursor of scores. Returns false if there is no memory. */
 bool zset_remove_at(struct allocator *a, const struct collection_rules *rules, struct collection *c,
 		    struct tree_cursor *at);
-/* Removes the count items that tree_run() has returned for this cursor of scores, whose path must
- * be unshared (tree_own()). Returns how many it removed: without memory only the first ones. */
+struct zset_run { /* the result of tree_run() */
+	const struct item *items;
+	unsigned count;
+	bool backwards;
+};
+/* Removes a run at this cursor of scores, whose path must be unshared (tree_own()). Returns how
+ * many items it removed: without memory only the first ones. */
 unsigned zset_remove_run(struct allocator *a, const struct collection_rules *rules,
-			 struct collection *c, struct tree_cursor *at, const struct item *run,
-			 unsigned count, bool backwards);
+			 struct collection *c, struct tree_cursor *at, struct zset_run run);
 /* Sets *at to the member in scores. Returns false if there is none. */
 bool zset_seek(const struct collection_rules *rules, struct collection *c, struct span name,
 	       struct tree_cursor *at);

@@ -405,12 +405,16 @@ leaf_search_near(const struct tree_node *leaf, unsigned index, uint64_t key, str
 	return index;
 }
 
+/* The constants of one copy of pass_inline(). */
+enum pass_form { PASS_NAMES, PASS_NAMES_BACK, PASS_PAIRS };
+
 /* Searches texts that are in order and not blobs. Names often begin alike, so their last eight
  * bytes are compared first. The header guarantees that so many can be read. */
 static ALWAYS_INLINE unsigned
-pass_inline(const struct tree_node *leaf, bool has_value, unsigned from, size_t *skip,
-	    unsigned count, struct span name, bool backwards)
+pass_inline(const struct tree_node *leaf, unsigned from, size_t *skip, unsigned count,
+	    struct span name, enum pass_form form)
 {
+	const bool has_value = form == PASS_PAIRS, backwards = form == PASS_NAMES_BACK;
 	const uint8_t *lengths = leaf_lengths_at(leaf, from);
 	const uint8_t *end = (const uint8_t *)leaf + leaf->size, *at = end - *skip;
 	const ptrdiff_t step = backwards ? -leaf->place_size : leaf->place_size;
@@ -462,9 +466,9 @@ leaf_find_linear(const struct tree_node *leaf, struct span name, unsigned *index
 	if (leaf->had_blobs || leaf->shape.scattered)
 		*index = pass_any(leaf, 0, skip, leaf->count, name, false);
 	else if (leaf->shape.has_value)
-		*index = pass_inline(leaf, true, 0, skip, leaf->count, name, false);
+		*index = pass_inline(leaf, 0, skip, leaf->count, name, PASS_PAIRS);
 	else
-		*index = pass_inline(leaf, false, 0, skip, leaf->count, name, false);
+		*index = pass_inline(leaf, 0, skip, leaf->count, name, PASS_NAMES);
 	return *index < leaf->count;
 }
 
@@ -474,8 +478,8 @@ leaf_pass_others(const struct tree_node *leaf, unsigned from, size_t *skip, unsi
 {
 	if (leaf->had_blobs || leaf->shape.scattered || leaf->shape.has_value)
 		return pass_any(leaf, from, skip, count, name, backwards);
-	return backwards ? pass_inline(leaf, false, from, skip, count, name, true)
-			 : pass_inline(leaf, false, from, skip, count, name, false);
+	return backwards ? pass_inline(leaf, from, skip, count, name, PASS_NAMES_BACK)
+			 : pass_inline(leaf, from, skip, count, name, PASS_NAMES);
 }
 
 /* ---- editing ---- */

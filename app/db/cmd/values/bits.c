@@ -81,12 +81,16 @@ count_avx2(const uint8_t *at, size_t blocks)
 static __attribute__((target("avx512f,avx512vpopcntdq"))) uint64_t
 count_avx512(const uint8_t *at, size_t blocks)
 {
-	__m512i sums = _mm512_setzero_si512();
+	typedef uint64_t line __attribute__((vector_size(BLOCK), may_alias));
+	line sums = {0}, counts;
 #pragma GCC unroll 4
-	for (size_t i = 0; i < blocks; i++)
-		sums = _mm512_add_epi64(sums,
-					_mm512_popcnt_epi64(_mm512_load_si512(at + i * BLOCK)));
-	return (uint64_t)_mm512_reduce_add_epi64(sums);
+	for (size_t i = 0; i < blocks; i++) {
+		__asm__("vpopcntq %1, %0"
+			: "=v"(counts)
+			: "m"(((const line *)(const void *)at)[i]));
+		sums += counts;
+	}
+	return sums[0] + sums[1] + sums[2] + sums[3] + sums[4] + sums[5] + sums[6] + sums[7];
 }
 #endif
 

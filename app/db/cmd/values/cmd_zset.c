@@ -699,7 +699,8 @@ remove_ranks(struct members *m, uint64_t from, bool highest, uint64_t want, bool
 			reply_item_text(m->server, run[i].name, run[i].name_blob, w);
 			resp_double(w, item_score(&run[i]));
 		}
-		done = zset_remove_run(a, members_rules(m), m->c, &at, run, count, highest);
+		done = zset_remove_run(a, members_rules(m), m->c, &at,
+				       (struct zset_run){run, count, highest});
 	}
 	m->changed += removed;
 	return removed;
