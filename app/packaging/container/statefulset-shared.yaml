@@ -87,7 +87,7 @@ spec:
               app: pollis
       containers:
         - name: pollis
-          image: registry.example/pollis:0.3.0 # yours
+          image: registry.example/pollis:0.5.0 # yours
           securityContext:
             allowPrivilegeEscalation: false
             capabilities:
