@@ -24,6 +24,7 @@ from pollis_tool import Refusal, checked, size
 EMPTY_STRING = b"\x00\x00\n\x00]\x9b\\@\x0f\x7f\xa2\xda"
 NO_LIBRARIES = EMPTY_STRING[2:]
 ALWAYS_ACCEPTED_SIZE = 512 << 10  # proto-max-bulk-len and client-query-buffer-limit are at least 1 MB
+REQUEST_COPIES = 2  # a server holds a large request twice, and counts that against maxmemory
 MEMORY_RESERVE = 256 << 10  # for the buffers of our connections
 
 
@@ -157,6 +158,7 @@ class Target:
             return
         shares = [(contents, contents.restored_slots() & self.shard.slots) for contents in backup]
         need = sum(contents.memory[slot] for contents, slots in shares for slot in slots)
+        need += REQUEST_COPIES * max((value.size for value in self.values(backup)), default=0)
         used = memory_counted(self.info)
         if self.args.flush and self.key_count:
             used = min(used, int(self.info["used_memory_startup"]) + int(self.info.get("mem_replication_backlog", 0)))

@@ -1,6 +1,7 @@
 """pollis-backup restore finds out beforehand what would fail. A restore that is refused has changed nothing."""
 import os
 import pathlib
+import random
 import shutil
 
 import pytest
@@ -146,6 +147,16 @@ def test_a_lack_of_memory_is_found(lab):
         lab.ask(who, "CONFIG", "SET", "maxmemory", used + (14 << 20))
     for option in "--merge", "--merge", "--flush":  # the keys fit once, and not twice
         assert "Restored 1,600 keys" in tool("restore", option, lab.endpoint(1), "backup")
+
+
+@pytest.mark.parametrize("option", ["--flush", "--merge"])
+def test_a_value_that_fits_only_without_its_request_is_refused(option):
+    value = random.Random(1).randbytes(12 << 20)
+    saved(["SET", "large", value])
+    with standalone("--maxmemory-policy", "allkeys-lru") as (server, address, endpoint):
+        server.execute_command("DEBUG", "POPULATE", 1000, "mine")
+        server.config_set("maxmemory", server.info()["used_memory"] + (18 << 20))
+        assert "needs about" in refused([address], option, endpoint, "backup")
 
 
 @pytest.mark.long
