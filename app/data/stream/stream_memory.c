@@ -39,18 +39,18 @@ stream_memory_create(struct stream_memory *m, uint64_t backlog, size_t most, boo
 	while (m->segment < 1u << 31 &&
 	       backlog > (uint64_t)m->segment * (STREAM_SEGMENTS_MAX / BACKLOG_SHARE))
 		m->segment *= 2;
-	if (backlog > (uint64_t)m->segment * (STREAM_SEGMENTS_MAX / BACKLOG_SHARE))
-		return false;
-	m->own_count = own ? (uint32_t)((backlog + m->segment - 1) / m->segment) : 0;
+	backlog = RTE_MIN(backlog, (uint64_t)m->segment * (STREAM_SEGMENTS_MAX / BACKLOG_SHARE));
+	uint32_t count = (uint32_t)((backlog + m->segment - 1) / m->segment);
+	if (own)
+		m->own = rte_malloc_socket("stream", (size_t)count * m->segment,
+					   RTE_CACHE_LINE_SIZE, socket_id);
+	m->own_count = m->own != NULL ? count : 0;
 	m->on_demand_count = STREAM_SEGMENTS_MAX - m->own_count;
 	uint64_t allowed = RTE_MAX(most, 2 * backlog) / m->segment + (uint64_t)IDLE_SEGMENTS;
 	m->on_demand_count = (uint32_t)RTE_MIN(m->on_demand_count, allowed + REFERENCED_SEGMENTS);
-	if (m->own_count > 0)
-		m->own = rte_malloc_socket("stream", (size_t)m->own_count * m->segment,
-					   RTE_CACHE_LINE_SIZE, socket_id);
 	m->on_demand = reserve(&m->on_demand_count, m->segment);
 	m->referenced_max = RTE_MIN(m->on_demand_count / REFERENCED_SHARE, REFERENCED_SEGMENTS);
-	return (m->own != NULL || m->own_count == 0) && m->on_demand != NULL;
+	return m->on_demand != NULL;
 }
 
 void

@@ -123,6 +123,16 @@ def test_thousands_of_users_survive_a_rewrite_and_a_restart(tmp_path):
         assert admin(tmp_path)("ACL", "LIST") == users
 
 
+@pytest.mark.parametrize("size", [8 << 30, (1 << 63) - 1])
+def test_a_backlog_beyond_the_memory_of_the_port_survives_a_rewrite_and_a_restart(size, tmp_path):
+    write_files(tmp_path, {"main.conf": f"{BASE}cluster-enabled yes\n"})
+    with on_a_tap(tmp_path) as (_, restart):
+        call = admin(tmp_path)
+        assert call("CONFIG", "SET", "repl-backlog-size", size) == call("CONFIG", "REWRITE") == b"OK"
+        restart()
+        assert admin(tmp_path)("CONFIG", "GET", "repl-backlog-size")[1] == b"%d" % size
+
+
 def test_a_file_that_would_not_start_the_node_is_not_written(tmp_path):
     path = tmp_path / "main.conf"
     write_files(tmp_path, {"main.conf": f"{BASE}cluster-enabled yes\n"})
