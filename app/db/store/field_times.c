@@ -4,8 +4,6 @@
 #include "app/db/store/collection_forms.h"
 #include "proto/base/assert.h"
 
-#define KEYS_AT_ONCE 256u
-
 /* 0 would mean that no field expires. */
 static uint64_t
 within_limits(uint64_t at_ms)
@@ -238,65 +236,6 @@ field_set_time(struct allocator *a, const struct collection_rules *rules, struct
 	bool set = set_time(a, timed, field_named(rules, timed, name), at_ms);
 	replace(a, c, timed, set);
 	return set;
-}
-
-bool
-field_times_load(struct allocator *a, const struct collection_rules *rules,
-		 struct collection **times, struct span name, uint64_t at_ms)
-{
-	if (*times == NULL)
-		*times = time_index_create(a);
-	return *times != NULL &&
-	       time_index_set(a, *times, (struct field_id){name_key(rules, name), name}, false,
-			      within_limits(at_ms));
-}
-
-/* Replaces the one time that the twins with this hash share by their own. */
-static bool
-correct_twins(struct allocator *a, const struct collection_rules *rules, struct collection *c,
-	      uint32_t hash, struct collection *by_name)
-{
-	struct tree_cursor at, time;
-	tree_find(&c->items, hash, (struct span){NULL, 0}, &at);
-	for (; !tree_at_end(&at) && tree_item(&at).key == hash; tree_next(&at)) {
-		struct field f = {{hash, tree_item(&at).name}, .exists = true, .is_twin = true};
-		if (!time_index_remove(a, c, f.id) ||
-		    (collection_find(rules, by_name, f.id.name, &time) &&
-		     !set_time(a, c, f, load_le64(tree_item(&time).value.at))))
-			return false;
-	}
-	return true;
-}
-
-static bool
-correct_all_twins(struct allocator *a, const struct collection_rules *rules, struct collection *c,
-		  struct collection *by_name)
-{
-	uint64_t keys[KEYS_AT_ONCE], before = UINT64_MAX;
-	struct tree_cursor at;
-	tree_seek(&c->items, 0, &at);
-	for (unsigned count; (count = tree_keys(&at, KEYS_AT_ONCE, keys)) > 0;)
-		for (unsigned i = 0; i < count; before = keys[i++])
-			if (keys[i] == before &&
-			    !correct_twins(a, rules, c, (uint32_t)before, by_name))
-				return false;
-	return true;
-}
-
-bool
-field_times_attach(struct allocator *a, const struct collection_rules *rules, struct collection **c,
-		   struct collection *times, struct collection *by_name)
-{
-	struct collection *timed = collection_timed(a, rules, *c);
-	bool done = timed != NULL;
-	collection_destroy(a, done ? timed->times : times);
-	if (done) {
-		timed->times = times;
-		done = correct_all_twins(a, rules, timed, by_name);
-		replace(a, c, timed, done);
-	}
-	collection_destroy(a, by_name);
-	return done;
 }
 
 enum put_result

@@ -66,17 +66,6 @@ struct collection *field_times_live(struct allocator *a, const struct collection
  * is no memory. */
 bool field_set_time(struct allocator *a, const struct collection_rules *rules,
 		    struct collection **c, struct span name, uint64_t at_ms);
-/* A hash that is being loaded cannot tell twins (time_index.h) yet. So each time goes into an index
- * of its own with this function, and also into a hash that maps the name to the time, in 8 bytes of
- * little-endian order. *times is NULL at first. Returns false if there is no memory. */
-bool field_times_load(struct allocator *a, const struct collection_rules *rules,
-		      struct collection **times, struct span name, uint64_t at_ms);
-/* Gives a hash without times those of that index, and corrects the times of twins from by_name. It
- * takes over both, also if it returns false because there is no memory. *c changes as in
- * field_set_time(). */
-bool field_times_attach(struct allocator *a, const struct collection_rules *rules,
-			struct collection **c, struct collection *times,
-			struct collection *by_name);
 /* Sets a field's value and time, which may be FIELD_FOREVER. *c may change. The result is as of
  * collection_put(). */
 enum put_result field_put(struct allocator *a, const struct collection_rules *rules,

@@ -275,35 +275,6 @@ START_TEST(fields_whose_names_have_the_same_hash_keep_their_own_times)
 }
 END_TEST
 
-START_TEST(loaded_twins_get_their_own_times)
-{
-	struct allocator *a = &f.memory.table;
-	char at[TEXT_MAX], value[TEXT_MAX];
-	begin();
-	find_twins();
-	for (uint32_t count = 2; count <= NAMES; count += 1 + count / 2) {
-		struct collection *times = NULL, *by_name = collection_create(a, VALUE_HASH);
-		collection_destroy(a, f.c);
-		f.c = collection_create(a, VALUE_HASH);
-		for (uint32_t n = 0; n < count; n++) {
-			uint8_t time[sizeof(uint64_t)];
-			uint64_t at_ms = n == count / 2 ? NOW_MS : some_time();
-			struct span name = name_of(n, at);
-			f.facts[n] = (struct fact){true, n, at_ms};
-			collection_put(a, &rules, f.c, name, value_of(n, value));
-			if (at_ms == FIELD_FOREVER)
-				continue;
-			store_le64(time, at_ms);
-			collection_put(a, &rules, by_name, name, (struct span){time, sizeof(time)});
-			ck_assert(field_times_load(a, &rules, &times, name, at_ms));
-		}
-		ck_assert(field_times_attach(a, &rules, &f.c, times, by_name));
-		compare(f.c, f.facts, NOW_MS);
-	}
-	end();
-}
-END_TEST
-
 START_TEST(what_is_over_is_left_out_and_stays)
 {
 	char at[TEXT_MAX];
@@ -379,7 +350,7 @@ main(void)
 {
 	return RUN_CASES("field_times", fields_have_the_times_that_a_table_has,
 			 fields_whose_names_have_the_same_hash_keep_their_own_times,
-			 loaded_twins_get_their_own_times, what_is_over_is_left_out_and_stays,
+			 what_is_over_is_left_out_and_stays,
 			 a_hash_without_times_has_no_memory_for_them,
 			 times_are_kept_to_the_millisecond_however_late);
 }

@@ -5,6 +5,7 @@
 #include <stdio.h>
 
 #include "app/db/cmd/values/rdb_value.h"
+#include "app/db/store/field_times.h"
 #include "tests/unit/app/db/cmd/server_fixture.h"
 #include "tests/unit/app/db/store/limited.h"
 #include "tests/unit/proto/rdb/golden.h"
@@ -247,11 +248,43 @@ START_TEST(a_bad_value_is_told_from_a_lack_of_memory)
 }
 END_TEST
 
+START_TEST(a_hash_with_times_needs_no_more_memory_while_it_loads)
+{
+	const struct collection_rules plain = {0};
+	struct limited memory;
+	struct rdb_value v;
+	struct collection *c;
+	char name[101];
+	limited_init(&memory);
+	ck_assert(rdb_value_begin(&v, &memory.table, &plain, RDB_TYPE_HASH_TTL, true));
+	for (int i = 0; i < 10000; i++) {
+		snprintf(name, sizeof(name), "%0100d", i);
+		struct rdb_item item = {.bytes = span_of(name),
+					.time_ms = i % 9 > 0 ? i : RDB_NO_EXPIRE};
+		ck_assert_int_eq(rdb_value_part(&v, RDB_STRING, &item), RDB_VALUE_OK);
+		item.bytes = SPAN("value");
+		ck_assert_int_eq(rdb_value_part(&v, RDB_STRING, &item), RDB_VALUE_OK);
+		ck_assert_int_eq(rdb_value_part(&v, RDB_TIME, &item), RDB_VALUE_OK);
+	}
+	size_t loading = memory.table.used;
+	ck_assert_int_eq(rdb_value_take(&v, &c), RDB_VALUE_OK);
+	ck_assert_uint_le(loading, memory.table.used + memory.table.used / 20);
+	for (int i = 0; i < 10000; i++) {
+		snprintf(name, sizeof(name), "%0100d", i);
+		ck_assert_uint_eq(field_time(&plain, c, span_of(name)),
+				  i % 9 > 0 ? (uint64_t)i : FIELD_FOREVER);
+	}
+	collection_destroy(&memory.table, c);
+	ck_assert_uint_eq(memory.table.used, 0);
+}
+END_TEST
+
 int
 main(void)
 {
 	return RUN_CASES("rdb_value", pieces_of_any_size_are_the_whole,
 			 a_small_hash_becomes_the_listpack_of_a_stock_server,
 			 values_of_stock_files_have_their_digests,
-			 a_bad_value_is_told_from_a_lack_of_memory);
+			 a_bad_value_is_told_from_a_lack_of_memory,
+			 a_hash_with_times_needs_no_more_memory_while_it_loads);
 }
