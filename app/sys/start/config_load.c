@@ -6,6 +6,7 @@
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
+#include <sys/stat.h>
 #include <unistd.h>
 
 #include <rte_errno.h>
@@ -265,12 +266,22 @@ set_folder(struct config *config, const char *path, char *error)
 	return true;
 }
 
+/* After CONFIG REWRITE, the file names the folder that a relative --dir has led to. */
+static bool
+repeats_folder(const struct config *config)
+{
+	struct stat named, before;
+	return stat(config->dir, &named) == 0 && stat(config->dir_before, &before) == 0 &&
+	       named.st_dev == before.st_dev && named.st_ino == before.st_ino;
+}
+
 /* Opens dir, and makes its name absolute. An error also ends --check, because all later checks
  * depend on dir. */
 static bool
 take_folder(struct config *config, char *error)
 {
-	const struct config_name name = {"dir", config->dir, config->dir_before, false};
+	const struct config_name name = {"dir", config->dir,
+					 repeats_folder(config) ? "" : config->dir_before, false};
 	char text[CONFIG_WARNING_MAX];
 	glob_t found;
 	enum config_path_result result = config_path_find(&name, &found, text);
