@@ -294,7 +294,8 @@ take_heartbeat(struct cluster *c, uint32_t sender, const struct cluster_event *e
 	if (has_shard_id)
 		role_on_shard_id(c, sender, &msg->ping);
 	acquire_on_head(c, sender, &msg->head, out);
-	if (is_current)
+	if (is_current && (has_shard_id || is_answer ||
+			   !slots_may_be_unknown_successor(c, sender, &msg->head.slots)))
 		term_on_claim(c, sender, msg, out);
 	n->is_unheard = false;
 	grant_note_on_head(c, sender, &msg->head);

@@ -301,6 +301,14 @@ role_on_head(struct cluster *c, uint32_t sender, const struct bus_head *head, bo
 	role_set_primary(c, sender, out);
 }
 
+bool
+role_may_be_unknown_sibling(const struct cluster *c, uint32_t node)
+{
+	const struct node *n = &c->nodes[node];
+	return n->acked_ms == 0 && !node_has(n, NODE_PFAIL | NODE_FAIL) &&
+	       !view_same_shard(c, 0, node);
+}
+
 void
 role_follow_chain(struct cluster *c, struct effects *out)
 {
@@ -309,7 +317,8 @@ role_follow_chain(struct cluster *c, struct effects *out)
 	    !node_is_replica(&c->nodes[me->primary]))
 		return;
 	uint32_t next = c->nodes[me->primary].primary;
-	if (next == NODE_NONE || next == 0 || !node_is_primary(&c->nodes[next]))
+	if (next == NODE_NONE || next == 0 || !node_is_primary(&c->nodes[next]) ||
+	    role_may_be_unknown_sibling(c, next))
 		return;
 	if (!node_id_equal(&c->succession.leaves_for, &c->nodes[next].id))
 		emit_trace(c, out, TRACE_SUB_REPLICA, next, me->primary);

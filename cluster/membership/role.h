@@ -55,6 +55,9 @@ void role_on_head(struct cluster *c, uint32_t sender, const struct bus_head *hea
 		  struct effects *out);
 /* Records that another node has become a primary. */
 void role_set_primary(struct cluster *c, uint32_t node, struct effects *out);
+/* Returns whether the node may have joined our shard while we were down. To follow it now would
+ * cost us our history. Its answer to our PING will have its shard id, unless it has failed. */
+bool role_may_be_unknown_sibling(const struct cluster *c, uint32_t node);
 /* If our primary has become a replica, follows that node's primary. */
 void role_follow_chain(struct cluster *c, struct effects *out);
 /* Sets a node's shard id, and ours too if it is our primary and still leads. An empty id is

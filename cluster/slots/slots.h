@@ -68,6 +68,9 @@ void slots_on_head(struct cluster *c, uint32_t sender, const struct bus_head *he
 /* Applies another primary's claim to these slots at that config epoch, by the rules above. */
 void slots_claimed(struct cluster *c, uint32_t node, uint64_t epoch,
 		   const struct slot_bitmap *claimed, struct effects *out);
+/* Returns whether these are our primary's slots, and role_may_be_unknown_sibling() holds. */
+bool slots_may_be_unknown_successor(const struct cluster *c, uint32_t node,
+				    const struct slot_bitmap *claimed);
 /* Applies an UPDATE message, or returns why not (RULES.md "UPDATE received"). */
 enum update_refusal slots_on_update(struct cluster *c, uint32_t sender,
 				    const struct bus_update *update, struct effects *out);

@@ -127,15 +127,13 @@ slots_on_pong(struct cluster *c, uint32_t sender, const struct bus_head *head, s
 	}
 }
 
-/* The claimant may have joined our shard while we were down. An UPDATE names no shard, so we would
- * give up our history for a full sync. Its own header will tell, unless it has failed. */
-static bool
-may_be_unknown_successor(const struct cluster *c, uint32_t node, const struct slot_bitmap *claimed)
+bool
+slots_may_be_unknown_successor(const struct cluster *c, uint32_t node,
+			       const struct slot_bitmap *claimed)
 {
-	const struct node *n = &c->nodes[node];
 	uint32_t primary = c->nodes[0].primary;
-	return primary != NODE_NONE && node_votes(&c->nodes[primary]) && n->offset_ms == 0 &&
-	       !node_has(n, NODE_PFAIL | NODE_FAIL) && !view_same_shard(c, 0, node) &&
+	return primary != NODE_NONE && node_votes(&c->nodes[primary]) &&
+	       role_may_be_unknown_sibling(c, node) &&
 	       memcmp(claimed, &c->nodes[primary].slots, sizeof(*claimed)) == 0;
 }
 
@@ -194,7 +192,7 @@ slots_on_update(struct cluster *c, uint32_t sender, const struct bus_update *upd
 	if (update->config_epoch == n->config_epoch)
 		return sender == c->nodes[0].primary ? learn_departures(c, node, update, out)
 						     : recall_export(c, node, update, out);
-	if (may_be_unknown_successor(c, node, &update->slots))
+	if (slots_may_be_unknown_successor(c, node, &update->slots))
 		return UPDATE_SHARD_UNKNOWN;
 	epoch_raise_node(c, node, update->config_epoch);
 	if (node_is_replica(n))

@@ -114,6 +114,30 @@ def test_a_shard_without_slots_keeps_the_keys_that_it_has_imported(mode):
                    tolerate=(Refusal,))
 
 
+def test_a_replica_continues_with_a_new_primary_that_has_never_heard_it():
+    options = ["--repl-diskless-sync-delay", "0", "--repl-ping-replica-period", "3600"]
+    with Cluster(2, 1, options, version="valkey-9.1") as lab:
+        lab.assign_slots({1: (0, 16383)})
+        lab.meet(1, 2)
+        lab.replicate(1, 2)
+        wait_until(lambda: lab.ask(1, "SET", "key", 1), "the primary serves", WAIT_S, tolerate=(Refusal,))
+        becomes(lab, 2, master_link_status="up")
+        wait_until(lambda: lab.ask(2, "DBSIZE") == 1, "the replica has the key")
+        lab.ask(2, "SAVE")
+        lab.kill(2)
+        lab.ask("r1", "CLUSTER", "MEET", *lab.address(1))
+        primary = lab.ask(1, "CLUSTER", "MYID")
+        wait_until(lambda: lab.ask("r1", "CLUSTER", "REPLICATE", primary), "it joins", WAIT_S, tolerate=(Refusal,))
+        becomes(lab, "r1", master_link_status="up")
+        wait_until(lambda: "slave" in lab.flags(1, "r1"), "the primary knows its new replica", WAIT_S)
+        lab.ask("r1", "CLUSTER", "FAILOVER")
+        becomes(lab, 1, master_link_status="up")
+        lab.ask("r1", "CONFIG", "RESETSTAT")
+        lab.start(2)
+        becomes(lab, 2, master_host=lab.address("r1")[0], master_port=str(lab.address("r1")[1]), master_link_status="up")
+        assert fields(lab.ask("r1", "INFO", "stats"))["sync_full"] == "0"
+
+
 def test_a_replica_that_was_down_continues_with_a_new_primary_that_joined_meanwhile():
     """Valkey 9.1 needs no full sync here either."""
     options = ["--repl-diskless-sync-delay", "0", "--repl-ping-replica-period", "3600"]

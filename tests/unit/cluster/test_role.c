@@ -224,6 +224,7 @@ END_TEST
 START_TEST(a_chain_is_followed_to_its_head)
 {
 	struct cast k = cast_new();
+	k.h->c->nodes[k.c].acked_ms = k.h->facts.now_ms;
 	for (unsigned slot = 0; slot < 10; slot++)
 		view_set_owner(k.h->c, (uint16_t)slot, NODE_NONE);
 	node_fixture_replica(k.h, 'm', k.b);

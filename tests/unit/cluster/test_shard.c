@@ -49,7 +49,8 @@ START_TEST(a_replica_that_follows_its_primary_into_another_shard_has_no_data)
 {
 	for (unsigned names = 0; names < 2; names++) {
 		struct shard k = shard_new();
-		const struct node *a = &k.h->c->nodes[k.a];
+		struct node *a = &k.h->c->nodes[k.a];
+		a->acked_ms = k.h->facts.now_ms;
 		struct bus_head *head = node_fixture_frame(k.h, BUS_PONG, k.p);
 		head->replica_of = a->id;
 		head->slots = a->slots;
@@ -85,10 +86,14 @@ START_TEST(a_replica_keeps_its_data_when_an_unknown_sibling_has_won)
 		if (!failed) {
 			ck_assert_uint_eq(node_fixture_traced(k.h, TRACE_MESSAGE_REFUSED)->number,
 					  MESSAGE_UPDATE_SHARD_UNKNOWN);
-			struct bus_head *head = node_fixture_frame(k.h, BUS_PONG, k.t);
+			struct bus_head *head = node_fixture_frame(k.h, BUS_PING, k.t);
 			head->replica_of = (struct node_id){{0}};
 			head->config_epoch = head->current_epoch = 200;
 			head->slots = slots;
+			k.h->msg.ping.extensions = 0; /* it has never heard us */
+			node_fixture_deliver(k.h, k.t);
+			ck_assert_uint_eq(k.h->c->nodes[0].primary, k.p);
+			head->type = BUS_PONG;
 			k.h->msg.ping.extensions = BUS_EXT_SHARD_ID;
 			k.h->msg.ping.shard_id = p->shard_id;
 			node_fixture_deliver(k.h, k.t);
