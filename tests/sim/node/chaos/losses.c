@@ -345,6 +345,17 @@ continues_import(unsigned node, unsigned owner, unsigned slot)
 	       facts[owner].replaced != node && HAS(facts[node].open & ~facts[node].owned, slot);
 }
 
+/* The successor has taken the write under ASKING, and still has it. Its predecessor answers under
+ * ASKING too, so neither owns the slot. */
+static bool
+is_stale_importer(const struct loss *l)
+{
+	const struct node_facts *heir = &facts[l->copies.owner], *old = &facts[l->node];
+	return heir->replaced == l->node && old->epoch < heir->epoch &&
+	       HAS(l->copies.holders, l->copies.owner) &&
+	       HAS(heir->open & ~heir->owned & ~old->owned, l->slot);
+}
+
 /* Returns the primaries that have overridden their replicas' TAKEOVER without an election. The
  * replica of the node that has just answered may not know that yet. */
 static unsigned
@@ -394,6 +405,7 @@ losses_judge(unsigned slot, unsigned write, unsigned node)
 		     continues_import(node, l.copies.owner, slot) ||
 		     (is_forgotten(l.copies.owner, slot) && HAS(owner->siblings, node) &&
 		      !HAS(copies_running(), l.copies.owner));
+	w->is_lost = w->is_lost && !is_stale_importer(&l);
 	excuse(w->is_lost ? promises_limit(excuse_for_loss(&l), slot) : limit_two_owners(&l),
 	       "%s: n%u serves slot %u without write %u, which n%u acknowledged at %.6f and n%u "
 	       "served "
