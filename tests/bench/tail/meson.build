@@ -2,7 +2,7 @@
 # function that has been inlined.
 executable('bench_tail', 'card.c', 'clients.c', 'own_time.c', meson.project_source_root() / 'app/main.c',
   include_directories: root,
-  dependencies: [loop_dep, bench_dep, jemalloc],
+  dependencies: [keeper_dep, bench_dep, jemalloc],
   c_args: dpdk_args + ['-DPOLLIS_VERSION="' + meson.project_version() + '"'],
   link_args: ['-Wl,--wrap=port_start,--wrap=clock_ticks,--wrap=turn_end'],
   build_by_default: false)
