@@ -307,7 +307,11 @@ last_server(const struct loss *l)
 	const struct node_facts *f = &facts[owner];
 	if (HAS(m->sources, owner) && !f->has_served &&
 	    f->served_us[l->slot] < f->owned_us[l->slot] && l->copies.earlier_owner == m->target &&
-	    HAS(m->targets, l->node) && f->owned_us[l->slot] > run.hosts[owner].booted_us)
+	    HAS(m->targets, l->node) &&
+	    (f->owned_us[l->slot] > run.hosts[owner].booted_us ||
+	     HAS(faults_struck_during(ENDS, facts[m->target].owned_us[l->slot],
+				      f->owned_us[l->slot]),
+		 owner)))
 		return m->target;
 	if (is_reloaded_source(l) || has_inherited_grant(l))
 		return l->node;
