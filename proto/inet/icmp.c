@@ -17,7 +17,15 @@ enum icmp_type {
 	ICMP_TYPE_PARAMETER_PROBLEM = 12,
 };
 
-enum icmp_code { ICMP_CODE_PROTOCOL = 2, ICMP_CODE_PORT = 3, ICMP_CODE_TOO_BIG = 4 };
+enum icmp_code {
+	ICMP_CODE_PROTOCOL = 2,
+	ICMP_CODE_PORT = 3,
+	ICMP_CODE_TOO_BIG = 4,
+	/* These are a firewall's refusals (RFC 1122 3.2.2.1, RFC 1812 5.2.7.1). */
+	ICMP_CODE_NETWORK_PROHIBITED = 9,
+	ICMP_CODE_HOST_PROHIBITED = 10,
+	ICMP_CODE_PROHIBITED = 13,
+};
 
 #define ICMP_CODE_MAX 15 /* of destination unreachable */
 #define IP_VERSION_4  4
@@ -34,6 +42,9 @@ kind_of_unreachable(uint8_t code)
 	switch (code) {
 	case ICMP_CODE_PROTOCOL:
 	case ICMP_CODE_PORT:
+	case ICMP_CODE_NETWORK_PROHIBITED:
+	case ICMP_CODE_HOST_PROHIBITED:
+	case ICMP_CODE_PROHIBITED:
 		return ICMP_TCP_UNREACHABLE;
 	case ICMP_CODE_TOO_BIG:
 		return ICMP_TCP_TOO_BIG;

@@ -13,7 +13,7 @@
 
 enum icmp_kind {
 	ICMP_ECHO_REQUEST,    /* answer it: icmp_echo_reply() */
-	ICMP_TCP_UNREACHABLE, /* hard codes 2, 3: abort in SYN-SENT only (RFC 5927) */
+	ICMP_TCP_UNREACHABLE, /* hard codes 2, 3, 9, 10, 13: abort in SYN-SENT only (RFC 5927) */
 	ICMP_TCP_SOFT, /* codes 0, 1, 5, time exceeded, parameter problem: never abort (MUST-56) */
 	/* Code 4: path MTU in *mtu, if the embedded sequence number is in flight. */
 	ICMP_TCP_TOO_BIG,

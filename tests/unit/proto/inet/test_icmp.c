@@ -45,16 +45,17 @@ START_TEST(each_type_and_code_has_one_answer)
 		uint8_t type, code;
 		enum icmp_kind expected;
 	} cases[] = {
-		{8, 0, ICMP_ECHO_REQUEST},    {8, 1, ICMP_DROP_TYPE},
+		{8, 0, ICMP_ECHO_REQUEST},     {8, 1, ICMP_DROP_TYPE},
 		{0, 0, ICMP_DROP_TYPE}, /* a reply: we never asked */
-		{3, 0, ICMP_TCP_SOFT},        {3, 1, ICMP_TCP_SOFT},
-		{3, 2, ICMP_TCP_UNREACHABLE}, {3, 3, ICMP_TCP_UNREACHABLE},
-		{3, 4, ICMP_TCP_TOO_BIG},     {3, 5, ICMP_TCP_SOFT},
-		{3, 13, ICMP_TCP_SOFT},       {3, 15, ICMP_TCP_SOFT},
-		{3, 16, ICMP_DROP_TYPE},      {4, 0, ICMP_DROP_TYPE}, /* source quench, MUST-55 */
-		{5, 1, ICMP_DROP_TYPE},                               /* redirect */
-		{11, 0, ICMP_TCP_SOFT},       {11, 1, ICMP_TCP_SOFT},
-		{12, 0, ICMP_TCP_SOFT},       {13, 0, ICMP_DROP_TYPE},
+		{3, 0, ICMP_TCP_SOFT},         {3, 1, ICMP_TCP_SOFT},
+		{3, 2, ICMP_TCP_UNREACHABLE},  {3, 3, ICMP_TCP_UNREACHABLE},
+		{3, 4, ICMP_TCP_TOO_BIG},      {3, 5, ICMP_TCP_SOFT},
+		{3, 9, ICMP_TCP_UNREACHABLE},  {3, 10, ICMP_TCP_UNREACHABLE},
+		{3, 13, ICMP_TCP_UNREACHABLE}, {3, 15, ICMP_TCP_SOFT},
+		{3, 16, ICMP_DROP_TYPE},       {4, 0, ICMP_DROP_TYPE}, /* source quench, MUST-55 */
+		{5, 1, ICMP_DROP_TYPE},                                /* redirect */
+		{11, 0, ICMP_TCP_SOFT},        {11, 1, ICMP_TCP_SOFT},
+		{12, 0, ICMP_TCP_SOFT},        {13, 0, ICMP_DROP_TYPE},
 		{255, 0, ICMP_DROP_TYPE},
 	};
 	for (size_t i = 0; i < sizeof(cases) / sizeof(cases[0]); i++) {
