@@ -1,6 +1,6 @@
 # Six Pollis nodes for any Kubernetes cluster. They use the kernel's sockets, and need no
-# privileges. containers.md in the manual says how they can share eth0 with XDP instead. Change the
-# lines marked "yours".
+# privileges: they meet the Pod Security level "restricted". containers.md in the manual says how
+# they can share eth0 with XDP instead. Change the lines marked "yours".
 apiVersion: v1
 kind: ConfigMap
 metadata:
@@ -15,11 +15,24 @@ data:
     cluster-shard-timeout 1000
     shutdown-on-sigterm failover
 ---
-# The name pollis resolves to the pods that are ready. Cluster clients learn the rest from them.
+# This gives each pod its name. Restarted nodes must find each other before they can become ready.
 apiVersion: v1
 kind: Service
 metadata:
   name: pollis
+spec:
+  clusterIP: None
+  publishNotReadyAddresses: true
+  selector:
+    app: pollis
+  ports:
+    - {name: redis, port: 6379}
+---
+# This name resolves to the pods that are ready. Cluster clients learn the rest from them.
+apiVersion: v1
+kind: Service
+metadata:
+  name: pollis-ready
 spec:
   clusterIP: None
   selector:
@@ -63,7 +76,7 @@ spec:
   serviceName: pollis
   replicas: 6
   podManagementPolicy: Parallel
-  minReadySeconds: 10
+  minReadySeconds: 35 # CoreDNS may serve a pod's former address for 30 s
   selector:
     matchLabels:
       app: pollis
@@ -88,6 +101,8 @@ spec:
       containers:
         - name: pollis
           image: registry.example/pollis:0.5.0 # yours
+          # A pod keeps its name when its address changes. The name may have 45 characters.
+          args: [--cluster-announce-ip, "$(POD_NAME).pollis.$(POD_NAMESPACE).svc"]
           securityContext:
             allowPrivilegeEscalation: false
             capabilities:
@@ -104,6 +119,14 @@ spec:
             limits:
               memory: 2560Mi
           env:
+            - name: POD_NAME
+              valueFrom:
+                fieldRef:
+                  fieldPath: metadata.name
+            - name: POD_NAMESPACE
+              valueFrom:
+                fieldRef:
+                  fieldPath: metadata.namespace
             - name: POLLIS_CPUS
               valueFrom:
                 resourceFieldRef:

@@ -1,5 +1,6 @@
 # Six Pollis nodes, each on an SR-IOV virtual function. containers.md in the manual lists what the
-# Kubernetes cluster must provide. Change the lines that are marked "yours".
+# Kubernetes cluster must provide. IPC_LOCK needs the Pod Security level "privileged". Change the
+# lines that are marked "yours".
 apiVersion: k8s.cni.cncf.io/v1
 kind: NetworkAttachmentDefinition
 metadata:
@@ -7,10 +8,8 @@ metadata:
   annotations:
     k8s.v1.cni.cncf.io/resourceName: intel.com/sriov_vfio # yours
 spec:
-  # yours: the range
   config: |
-    {"cniVersion": "0.3.1", "name": "pollis", "type": "sriov",
-     "ipam": {"type": "whereabouts", "range": "192.0.2.0/24"}}
+    {"cniVersion": "0.3.1", "name": "pollis", "type": "sriov"}
 ---
 apiVersion: v1
 kind: ConfigMap
@@ -91,8 +90,14 @@ spec:
               hugepages-2Mi: 2Gi
               intel.com/sriov_vfio: "1" # yours
           env:
-            - name: POLLIS_PREFIX_LENGTH
-              value: "24" # yours: that of the range
+            - name: POD_INDEX
+              valueFrom:
+                fieldRef:
+                  fieldPath: metadata.labels['apps.kubernetes.io/pod-index']
+            # DNS does not know this network, so each pod keeps its address: .10 to .19 for the
+            # first ten, and .110 to .199 for further ones.
+            - name: POLLIS_IP
+              value: 192.0.2.1$(POD_INDEX)/24 # yours
             - name: POLLIS_CPUS
               valueFrom:
                 resourceFieldRef:
@@ -129,19 +134,12 @@ spec:
           volumeMounts:
             - {name: data, mountPath: /var/lib/pollis}
             - {name: config, mountPath: /etc/pollis}
-            - {name: podinfo, mountPath: /etc/podinfo}
       # Otherwise a Service with the name pollis-... would add POLLIS_* variables.
       enableServiceLinks: false
       volumes:
         - name: config
           configMap:
             name: pollis
-        - name: podinfo
-          downwardAPI:
-            items:
-              - path: network-status
-                fieldRef:
-                  fieldPath: metadata.annotations['k8s.v1.cni.cncf.io/network-status']
   volumeClaimTemplates:
     - metadata:
         name: data
