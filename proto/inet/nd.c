@@ -154,6 +154,13 @@ nd_start(struct nd *nd, uint64_t now_us)
 	enter(nd, ND_TENTATIVE, now_us);
 }
 
+void
+nd_announce(struct nd *nd, uint64_t now_us)
+{
+	if (nd->state == ND_ASSIGNED)
+		enter(nd, ND_ASSIGNED, now_us);
+}
+
 uint16_t
 nd_tick(struct nd *nd, const struct packet_host *host, uint64_t now_us, uint8_t frame[ND_FRAME_MAX])
 {

@@ -48,6 +48,8 @@ struct nd_outcome {
 void nd_init(struct nd *nd);
 /* Begins duplicate address detection: at startup, and whenever the link has come up. */
 void nd_start(struct nd *nd, uint64_t now_us);
+/* Repeats the advertisements of an assigned address. */
+void nd_announce(struct nd *nd, uint64_t now_us);
 /* Writes a frame that is due and returns its length. Call it until it returns 0. */
 uint16_t nd_tick(struct nd *nd, const struct packet_host *host, uint64_t now_us,
 		 uint8_t frame[ND_FRAME_MAX]);

@@ -1,10 +1,8 @@
 /* proto/inet/neighbour_cache.c - an array of entries, and a hash table with chains of indexes.
  *
  * The age of an entry is looked at when it is used, not by a timer: only PENDING ones need the
- * clock. They form a list: all wait equally long for an answer, so who was asked first is due
- * first. When all entries are in use, a new neighbour costs a look at each of them. The entry that
- * was unused longest makes room, but a known MAC counts as used KNOWN_BONUS_US later: a host
- * that makes us ask for a thousand addresses must not drive out the neighbours that we talk to.
+ * clock. All of these wait equally long for an answer, so who was asked first is due first. Each
+ * entry is in one of three lists, and the first of one of them makes room in a full cache.
  */
 #include "proto/inet/neighbour_cache.h"
 
@@ -12,48 +10,73 @@
 #include <string.h>
 
 #include "proto/base/assert.h"
+#include "proto/base/elapsed.h"
 
 #define IPV4_REACHABLE_US UINT64_C(60000000)
 #define IPV6_REACHABLE_US UINT64_C(30000000) /* RFC 4861 10 */
 #define RETRY_US          UINT64_C(1000000)
-#define FAILED_US         UINT64_C(3000000)
+#define MUTE_RETRY_US     UINT64_C(50000)
 #define REQUESTS_MAX      3
-#define KNOWN_BONUS_US    UINT64_C(30000000)
 
 void
-neighbour_cache_init(struct neighbour_cache *cache)
+neighbour_cache_init(struct neighbour_cache *cache, struct neighbour *entries, uint32_t capacity,
+		     uint64_t secret)
 {
-	memset(cache, 0, sizeof(*cache));
-	cache->first_pending = cache->last_pending = NEIGHBOUR_NONE;
-	memset(cache->buckets, 0xff, sizeof(cache->buckets)); /* NEIGHBOUR_NONE */
+	ASSERT(capacity > 0 && capacity < NEIGHBOUR_NONE);
+	*cache = (struct neighbour_cache){
+		.entries = entries, .capacity = capacity, .secret = secret};
+	for (unsigned i = 0; i < NEIGHBOUR_LISTS; i++)
+		cache->lists[i].first = cache->lists[i].last = NEIGHBOUR_NONE;
+	for (uint32_t i = 0; i < capacity; i++)
+		entries[i] = (struct neighbour){.bucket = NEIGHBOUR_NONE};
 }
 
-/* ---- PENDING entries ---- */
+/* ---- lists ---- */
 
 static void
-pending_add(struct neighbour_cache *cache, struct neighbour *entry)
+list_add(struct neighbour_cache *cache, struct neighbour *entry, enum neighbour_list_name name)
 {
-	uint16_t index = (uint16_t)(entry - cache->entries);
-	entry->earlier = cache->last_pending;
+	struct neighbour_list *list = &cache->lists[name];
+	uint32_t index = neighbour_index(cache, entry);
+	entry->list = (uint8_t)name;
+	entry->earlier = list->last;
 	entry->later = NEIGHBOUR_NONE;
-	if (cache->last_pending == NEIGHBOUR_NONE)
-		cache->first_pending = index;
+	if (list->last == NEIGHBOUR_NONE)
+		list->first = index;
 	else
-		cache->entries[cache->last_pending].later = index;
-	cache->last_pending = index;
+		cache->entries[list->last].later = index;
+	list->last = index;
+	list->count++;
 }
 
 static void
-pending_remove(struct neighbour_cache *cache, const struct neighbour *entry)
+list_remove(struct neighbour_cache *cache, const struct neighbour *entry)
 {
+	struct neighbour_list *list = &cache->lists[entry->list];
 	if (entry->earlier == NEIGHBOUR_NONE)
-		cache->first_pending = entry->later;
+		list->first = entry->later;
 	else
 		cache->entries[entry->earlier].later = entry->later;
 	if (entry->later == NEIGHBOUR_NONE)
-		cache->last_pending = entry->earlier;
+		list->last = entry->earlier;
 	else
 		cache->entries[entry->later].earlier = entry->earlier;
+	list->count--;
+}
+
+static void
+move_to_end(struct neighbour_cache *cache, struct neighbour *entry, enum neighbour_list_name name)
+{
+	list_remove(cache, entry);
+	list_add(cache, entry, name);
+}
+
+/* Returns NULL if the list is empty. */
+static struct neighbour *
+first_of(const struct neighbour_cache *cache, enum neighbour_list_name name)
+{
+	uint32_t first = cache->lists[name].first;
+	return first == NEIGHBOUR_NONE ? NULL : &cache->entries[first];
 }
 
 /* ---- states ---- */
@@ -73,30 +96,33 @@ set_state(struct neighbour_cache *cache, struct neighbour *entry, enum neighbour
 #undef KNOWN
 #undef MAY
 	ASSERT((allowed[entry->state] >> state & 1) != 0);
-	if (entry->state == NEIGHBOUR_PENDING)
-		pending_remove(cache, entry);
-	entry->state = (uint8_t)state;
 	if (state == NEIGHBOUR_PENDING)
-		pending_add(cache, entry);
+		move_to_end(cache, entry, NEIGHBOURS_PENDING);
+	else if (state == NEIGHBOUR_FAILED)
+		move_to_end(cache, entry, NEIGHBOURS_UNUSED);
+	else if (entry->state == NEIGHBOUR_PENDING)
+		move_to_end(cache, entry, NEIGHBOURS_USED);
+	entry->state = (uint8_t)state;
 }
 
 /* ---- entries ---- */
 
-static uint16_t *
+/* The hash has a secret, so that no host can choose addresses that make a long chain. */
+static uint32_t *
 bucket_of(struct neighbour_cache *cache, struct address address)
 {
-	_Static_assert((NEIGHBOURS_MAX & (NEIGHBOURS_MAX - 1)) == 0 && NEIGHBOURS_MAX <= 65536,
-		       "the upper half of the product has a number for each bucket");
-	uint32_t mixed = 0;
-	for (size_t at = 0; at < sizeof(address.bytes); at += sizeof(mixed))
-		mixed = (mixed ^ load_be32(address.bytes + at)) * 2654435761u;
-	return &cache->buckets[(mixed >> 16) % NEIGHBOURS_MAX];
+	uint64_t mixed = cache->secret;
+	for (size_t at = 0; at < sizeof(address.bytes); at += sizeof(uint32_t)) {
+		mixed = (mixed ^ load_be32(address.bytes + at)) * UINT64_C(0x9e3779b97f4a7c15);
+		mixed ^= mixed >> 32;
+	}
+	return &cache->entries[(mixed >> 32) * cache->capacity >> 32].bucket;
 }
 
 struct neighbour *
 neighbour_find(struct neighbour_cache *cache, struct address address)
 {
-	for (uint16_t i = *bucket_of(cache, address); i != NEIGHBOUR_NONE;
+	for (uint32_t i = *bucket_of(cache, address); i != NEIGHBOUR_NONE;
 	     i = cache->entries[i].next)
 		if (address_equal(cache->entries[i].address, address))
 			return &cache->entries[i];
@@ -106,37 +132,27 @@ neighbour_find(struct neighbour_cache *cache, struct address address)
 static void
 forget(struct neighbour_cache *cache, struct neighbour *entry)
 {
-	uint16_t index = (uint16_t)(entry - cache->entries);
-	uint16_t *at = bucket_of(cache, entry->address);
+	uint32_t index = neighbour_index(cache, entry);
+	uint32_t *at = bucket_of(cache, entry->address);
 	while (*at != index)
 		at = &cache->entries[*at].next;
 	*at = entry->next;
 	set_state(cache, entry, NEIGHBOUR_FREE);
+	list_remove(cache, entry);
 }
 
-/* When an entry counts as used last; UINT64_MAX: it must stay. */
-static uint64_t
-worth(const struct neighbour *entry, bool spare_pending)
-{
-	if (spare_pending && entry->state == NEIGHBOUR_PENDING)
-		return UINT64_MAX;
-	return entry->used_at_us + (neighbour_is_known(entry) ? KNOWN_BONUS_US : 0);
-}
-
-/* Returns the entry that can best be done without; NULL: all must stay. */
+/* Returns the entry of a full cache that can best be done without; NULL: all must stay. See rule
+ * "Room for newcomers". */
 static struct neighbour *
-least_worth(struct neighbour_cache *cache, bool spare_pending)
+least_worth(const struct neighbour_cache *cache, bool spare_pending)
 {
-	struct neighbour *victim = NULL;
-	uint64_t least = UINT64_MAX;
-	for (uint32_t i = 0; i < NEIGHBOURS_MAX; i++) {
-		struct neighbour *entry = &cache->entries[i];
-		if (worth(entry, spare_pending) >= least)
-			continue;
-		least = worth(entry, spare_pending);
-		victim = entry;
-	}
-	return victim;
+	struct neighbour *used = first_of(cache, NEIGHBOURS_USED);
+	struct neighbour *unused = first_of(cache, NEIGHBOURS_UNUSED);
+	uint32_t others = cache->capacity - cache->lists[NEIGHBOURS_USED].count;
+	if (used != NULL && others < NEIGHBOURS_RESERVED &&
+	    (unused == NULL || used->used_at_us < unused->used_at_us))
+		return used;
+	return unused != NULL || spare_pending ? unused : first_of(cache, NEIGHBOURS_PENDING);
 }
 
 /* An entry for address, made free if need be; NULL: all must stay. The caller gives it its state at
@@ -146,18 +162,31 @@ static struct neighbour *
 take(struct neighbour_cache *cache, struct address address, bool spare_pending)
 {
 	struct neighbour *entry;
-	if (cache->used < NEIGHBOURS_MAX) {
+	if (!spare_pending && cache->lists[NEIGHBOURS_PENDING].count >= NEIGHBOURS_PENDING_MAX)
+		entry = first_of(cache, NEIGHBOURS_PENDING);
+	else if (cache->used < cache->capacity)
 		entry = &cache->entries[cache->used++];
-	} else {
-		entry = least_worth(cache, spare_pending);
-		if (entry == NULL)
-			return NULL;
+	else if ((entry = least_worth(cache, spare_pending)) == NULL)
+		return NULL;
+	if (entry->state != NEIGHBOUR_FREE)
 		forget(cache, entry);
-	}
-	uint16_t *bucket = bucket_of(cache, address);
-	*entry = (struct neighbour){.address = address, .state = NEIGHBOUR_FREE, .next = *bucket};
-	*bucket = (uint16_t)(entry - cache->entries);
+	uint32_t *bucket = bucket_of(cache, address);
+	*entry = (struct neighbour){.address = address, .bucket = entry->bucket, .next = *bucket};
+	*bucket = neighbour_index(cache, entry);
+	list_add(cache, entry, NEIGHBOURS_UNUSED);
 	return entry;
+}
+
+static bool
+is_mute(const struct neighbour_cache *cache, uint64_t now_us)
+{
+	return now_us < cache->mute_until_us;
+}
+
+static uint64_t
+reachable_us(const struct neighbour *entry)
+{
+	return address_is_ipv4(entry->address) ? IPV4_REACHABLE_US : IPV6_REACHABLE_US;
 }
 
 static struct neighbour_request
@@ -177,8 +206,10 @@ count_request(struct neighbour_cache *cache, struct neighbour *entry, uint64_t n
 	entry->next_at_us = now_us + RETRY_US;
 	if (entry->state != NEIGHBOUR_PENDING)
 		return;
-	pending_remove(cache, entry); /* it is due last now */
-	pending_add(cache, entry);
+	move_to_end(cache, entry, NEIGHBOURS_PENDING); /* it is due last now */
+	cache->asked_at_us = now_us;
+	if (is_mute(cache, now_us))
+		entry->requests = 0;
 }
 
 static enum neighbour_answer
@@ -193,10 +224,10 @@ begin_asking(struct neighbour_cache *cache, struct neighbour *entry, uint64_t no
 }
 
 static void
-become_stale(struct neighbour_cache *cache, struct neighbour *entry, uint64_t now_us)
+become_stale(struct neighbour_cache *cache, struct neighbour *entry, uint64_t ask_at_us)
 {
 	set_state(cache, entry, NEIGHBOUR_STALE);
-	entry->next_at_us = now_us;
+	entry->next_at_us = ask_at_us;
 }
 
 /* The MAC is known, but old: it is used, and its owner is asked whether that still has the address;
@@ -228,10 +259,7 @@ use(struct neighbour_cache *cache, struct neighbour *entry, uint64_t now_us,
 		return use_stale(cache, entry, now_us, out);
 	case NEIGHBOUR_PENDING:
 		return NEIGHBOUR_WAIT;
-	case NEIGHBOUR_FAILED:
-		if (now_us < entry->next_at_us)
-			return NEIGHBOUR_NOBODY;
-		break;
+	case NEIGHBOUR_FAILED: /* its last request was at least RETRY_US ago */
 	case NEIGHBOUR_FREE:
 		break;
 	}
@@ -241,7 +269,7 @@ use(struct neighbour_cache *cache, struct neighbour *entry, uint64_t now_us,
 struct neighbour_lookup
 neighbour_look_up(struct neighbour_cache *cache, struct address next_hop, uint64_t now_us)
 {
-	struct neighbour_lookup out = {.answer = NEIGHBOUR_NOBODY};
+	struct neighbour_lookup out = {0};
 	struct neighbour *entry = neighbour_find(cache, next_hop);
 	if (entry == NULL)
 		entry = take(cache, next_hop, false);
@@ -249,8 +277,10 @@ neighbour_look_up(struct neighbour_cache *cache, struct address next_hop, uint64
 	entry->used_at_us = now_us;
 	out.index = neighbour_index(cache, entry);
 	out.answer = use(cache, entry, now_us, &out);
-	if (out.answer == NEIGHBOUR_KNOWN)
+	if (out.answer == NEIGHBOUR_KNOWN) {
 		memcpy(out.mac, entry->mac, MAC_SIZE);
+		move_to_end(cache, entry, NEIGHBOURS_USED);
+	}
 	return out;
 }
 
@@ -260,7 +290,10 @@ neighbour_distrust(struct neighbour_cache *cache, struct address next_hop, uint6
 	struct neighbour *entry = neighbour_find(cache, next_hop);
 	if (entry == NULL || entry->state != NEIGHBOUR_REACHABLE)
 		return;
-	become_stale(cache, entry, now_us);
+	/* Each forged SYN ends in a doubt about the gateway. */
+	uint64_t confirmed_us = entry->next_at_us - reachable_us(entry);
+	become_stale(cache, entry, entry->was_doubted ? confirmed_us + RETRY_US : now_us);
+	entry->was_doubted = true;
 	entry->requests = 1; /* ARP skips its unicast request: the neighbour does not answer */
 }
 
@@ -270,15 +303,15 @@ neighbour_cache_tick(struct neighbour_cache *cache, uint64_t now_us,
 {
 	if (neighbour_cache_next_at(cache) > now_us)
 		return false;
-	struct neighbour *entry = &cache->entries[cache->first_pending];
-	*index = cache->first_pending;
-	*failed = entry->requests >= REQUESTS_MAX;
+	struct neighbour *entry = first_of(cache, NEIGHBOURS_PENDING);
+	*index = neighbour_index(cache, entry);
+	*failed = entry->requests >= REQUESTS_MAX && !is_mute(cache, now_us);
 	if (*failed) {
 		set_state(cache, entry, NEIGHBOUR_FAILED);
-		entry->next_at_us = now_us + FAILED_US;
 	} else {
 		count_request(cache, entry, now_us);
 		*request = request_for(entry, false);
+		cache->has_repeated = true;
 	}
 	return true;
 }
@@ -286,9 +319,36 @@ neighbour_cache_tick(struct neighbour_cache *cache, uint64_t now_us,
 uint64_t
 neighbour_cache_next_at(const struct neighbour_cache *cache)
 {
-	return cache->first_pending == NEIGHBOUR_NONE
-		       ? UINT64_MAX
-		       : cache->entries[cache->first_pending].next_at_us;
+	const struct neighbour *first = first_of(cache, NEIGHBOURS_PENDING);
+	uint64_t further_at_us = cache->asked_at_us + MUTE_RETRY_US;
+	if (first == NULL)
+		return UINT64_MAX;
+	return is_mute(cache, further_at_us) ? sooner(first->next_at_us, further_at_us)
+					     : first->next_at_us;
+}
+
+/* ---- rule "Mute port" ---- */
+
+void
+neighbour_cache_link_is_new(struct neighbour_cache *cache, uint64_t now_us)
+{
+	cache->mute_until_us = now_us + NEIGHBOUR_MUTE_US;
+	cache->has_repeated = false;
+}
+
+/* The requests so far may all have been lost. Their order in the list stays as it is. */
+bool
+neighbour_cache_link_works(struct neighbour_cache *cache, uint64_t now_us)
+{
+	if (!is_mute(cache, now_us))
+		return false;
+	cache->mute_until_us = 0;
+	for (uint32_t i = cache->lists[NEIGHBOURS_PENDING].first; i != NEIGHBOUR_NONE;
+	     i = cache->entries[i].later) {
+		cache->entries[i].next_at_us -= RETRY_US - MUTE_RETRY_US;
+		cache->entries[i].requests = 0;
+	}
+	return true;
 }
 
 /* ---- learning ---- */
@@ -317,8 +377,7 @@ neighbour_learn(struct neighbour_cache *cache, struct neighbour *entry, const ui
 	entry->requests = 0;
 	if (confirmed) {
 		set_state(cache, entry, NEIGHBOUR_REACHABLE);
-		entry->next_at_us = now_us + (address_is_ipv4(entry->address) ? IPV4_REACHABLE_US
-									      : IPV6_REACHABLE_US);
+		entry->next_at_us = now_us + reachable_us(entry);
 	} else {
 		become_stale(cache, entry, now_us);
 	}

@@ -115,7 +115,7 @@ enum tcp_event {
 	/* Retransmission or keepalive gave up; state is TCP_CLOSED. From tcp_output(). */
 	TCP_EVENT_TIMEOUT = 32,
 	TCP_EVENT_CLOSED = 64, /* orderly end; state is TCP_CLOSED or TCP_TIME_WAIT */
-	/* Data was sent again so often that the path is in doubt. From tcp_output(). */
+	/* A SYN was sent again, or data so often that the path is in doubt. From tcp_output(). */
 	TCP_EVENT_TROUBLE = 128,
 };
 

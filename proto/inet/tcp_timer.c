@@ -164,8 +164,8 @@ on_retransmit(struct tcp *t, uint64_t now_us, uint8_t *events)
 	uint64_t silent_us = silence_us(t);
 	if (t->retries < UINT8_MAX)
 		t->retries++;
-	if (t->retries == t->config->trouble_retries && t->state != TCP_SYN_RECEIVED)
-		*events |= TCP_EVENT_TROUBLE; /* SHLD-9; not while it is half open */
+	if (opening || t->retries == t->config->trouble_retries)
+		*events |= TCP_EVENT_TROUBLE; /* SHLD-9; few wait for 3 timeouts of a handshake */
 	if (t->backoff < TCP_BACKOFF_MAX)
 		t->backoff++;
 	/* Karn, MUST-18 */

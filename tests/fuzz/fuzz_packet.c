@@ -49,13 +49,12 @@ check_icmp(uint8_t *frame, const struct packet *p, uint32_t len)
 static void
 check_arp(const struct packet *p)
 {
-	struct neighbour_cache *cache = malloc(sizeof(*cache));
+	struct neighbour_cache cache;
+	struct neighbour entry;
 	struct arp_outcome outcome;
-	ASSERT(cache != NULL);
-	neighbour_cache_init(cache);
+	neighbour_cache_init(&cache, &entry, 1, 0);
 	for (uint64_t now = 1; now < 200000000; now += 50000000)
-		arp_input(&host, cache, &p->arp, now, &outcome);
-	free(cache);
+		arp_input(&host, &cache, &p->arp, now, &outcome);
 }
 
 static void

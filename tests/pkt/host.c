@@ -446,6 +446,7 @@ open_stack(struct rte_mempool *pool)
 				      .time_wait_max = 4,
 				      .socket_id = SOCKET_ID_ANY};
 	address_parse(SPAN("192.0.2.2"), &networks.of[ADDRESS_IPV4].own);
+	address_parse(SPAN("192.0.2.1"), &networks.of[ADDRESS_IPV4].gateway);
 	address_parse(SPAN("2001:db8::1:2"), &networks.of[ADDRESS_IPV6].own);
 	address_parse(SPAN("fe80::99"), &networks.of[ADDRESS_IPV6].gateway);
 	stack_config_addresses(&config, mac, &networks);

@@ -9,7 +9,7 @@ test('pkt/requirements', find_program('python3'), args: files('requirements.py')
 if dpdk.found()
   pkt_host = executable('pkt_host', files('host.c'), include_directories: root,
     dependencies: [dpdk, proto_dep, tcp_dep], c_args: dpdk_args)
-  foreach name : ['fragments', 'ipv6', 'nd']
+  foreach name : ['fragments', 'ipv6', 'link', 'nd']
     test('pkt/' + name, pkt_host, args: files('hosts.inc', name + '.pkt'), suite: 'pkt', timeout: 60)
   endforeach
 endif

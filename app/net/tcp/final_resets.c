@@ -23,7 +23,7 @@ final_resets_init(struct final_resets *final, const struct stack *stack)
 	final->takes = NULL;
 	final->is_replaced = false;
 	nd_init(&final->nd);
-	neighbour_cache_init(&final->neighbours);
+	neighbour_cache_init(&final->neighbours, &final->neighbour, 1, 0);
 }
 
 struct final_resets_table

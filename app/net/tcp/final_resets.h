@@ -30,6 +30,7 @@ struct final_resets {
 	bool is_replaced; /* another host has announced our address */
 	struct nd nd;
 	struct neighbour_cache neighbours; /* ARP and neighbour discovery write to it */
+	struct neighbour neighbour;        /* its only entry, since nothing is looked up */
 };
 
 struct final_resets_table { /* a stack's connections */

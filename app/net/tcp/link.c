@@ -43,7 +43,6 @@ link_rearm(struct stack *stack)
 void
 link_init(struct stack *stack)
 {
-	neighbour_cache_init(&stack->neighbours);
 	nd_init(&stack->nd);
 	mld_init(&stack->mld);
 	if (stack->config.feed != NULL && !address_is_none(stack->config.host.ipv6)) {
@@ -81,6 +80,7 @@ stack_announce(struct stack *stack)
 {
 	if (stack->config.feed != NULL)
 		return;
+	stack->link_is_new = true; /* before the first turn, the stack does not know the time */
 	if (stack->config.host.address != 0)
 		arp_announce(&stack->arp, stack->now_us);
 	if (!address_is_none(stack->config.host.ipv6))
@@ -97,6 +97,29 @@ stack_link_came_up(struct stack *stack, const uint8_t mac[6])
 	stack_announce(stack); /* the switch may have forgotten us */
 }
 
+uint64_t
+stack_mute_us(const struct stack *stack)
+{
+	return stack->mute_us;
+}
+
+/* Other frames prove less: a switch sends its own while it still blocks the port. If requests were
+ * lost, so may the announcements have been, and a router would keep our former MAC. */
+static void
+hear_neighbour(struct stack *stack)
+{
+	uint64_t now_us = stack->now_us;
+	if (!neighbour_cache_link_works(&stack->neighbours, now_us))
+		return;
+	if (stack->mute_us == 0 && now_us < stack->started_us + NEIGHBOUR_MUTE_US)
+		stack->mute_us = now_us - stack->started_us;
+	if (!stack->neighbours.has_repeated)
+		return;
+	if (stack->config.host.address != 0)
+		arp_announce(&stack->arp, now_us);
+	nd_announce(&stack->nd, now_us);
+}
+
 void
 link_input_arp(struct stack *stack, const struct arp_packet *arp)
 {
@@ -107,6 +130,8 @@ link_input_arp(struct stack *stack, const struct arp_packet *arp)
 		say_arp(stack, &outcome.packet);
 	if (outcome.resolved)
 		neighbour_release(stack, outcome.index);
+	if (arp->target == stack->config.host.address && arp->sender != arp->target)
+		hear_neighbour(stack);
 	link_rearm(stack);
 }
 
@@ -123,6 +148,8 @@ link_input_nd(struct stack *stack, const uint8_t *frame, const struct packet *pa
 	say(stack, outcome.reply, outcome.reply_len);
 	if (outcome.resolved)
 		neighbour_release(stack, outcome.index);
+	if (outcome.reply_len > 0 || (message.is_advertisement && message.solicited))
+		hear_neighbour(stack);
 	follow_nd(stack);
 	link_rearm(stack);
 	return true;
@@ -156,6 +183,11 @@ void
 link_tick(struct stack *stack)
 {
 	struct arp_packet announcement;
+	if (stack->link_is_new) {
+		stack->link_is_new = false;
+		stack->started_us = stack->started_us != 0 ? stack->started_us : stack->now_us;
+		neighbour_cache_link_is_new(&stack->neighbours, stack->now_us);
+	}
 	if (arp_tick(&stack->arp, &stack->config.host, stack->now_us, &announcement))
 		say_arp(stack, &announcement);
 	tick_ipv6(stack);

@@ -1,7 +1,7 @@
 tcp_lib = static_library('tcp',
   files('conn.c', 'conn_layer.c', 'final_resets.c', 'impair.c', 'link.c', 'neighbour.c', 'owner.c',
-    'pin.c', 'pressure.c', 'reassembly.c', 'sources.c', 'stack.c', 'stack_input.c', 'stack_other.c',
-    'stack_output.c', 'tail.c'),
+    'path_mtu.c', 'pin.c', 'pressure.c', 'reassembly.c', 'sources.c', 'stack.c', 'stack_input.c',
+    'stack_other.c', 'stack_output.c', 'tail.c'),
   include_directories: root,
   dependencies: [dpdk, proto_dep],
   c_args: dpdk_args + whole)

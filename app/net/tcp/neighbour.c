@@ -9,6 +9,7 @@
 #include <string.h>
 
 #include <rte_ether.h>
+#include <rte_malloc.h>
 #include <rte_mbuf.h>
 
 #include "app/net/tcp/stack_internal.h"
@@ -18,6 +19,33 @@
 /* The feed is polled by a timer, so that other nodes pay nothing for it. The pause is shortest
  * after a question, and doubles from there. */
 #define FEED_PAUSE_MIN_US 50u
+
+/* Each connection may have a neighbour of its own, unless the IPv4 subnet is too small for that. */
+static uint32_t
+neighbours_wanted(const struct stack_config *config)
+{
+	const struct packet_host *host = &config->host;
+	uint32_t most = host->address != 0 ? ~host->netmask : 0;
+	if (config->feed != NULL || !address_is_none(host->ipv6))
+		most = UINT32_MAX;
+	return RTE_MIN(config->conn_share, most) + STACK_NEIGHBOURS_SPARE;
+}
+
+bool
+neighbour_create(struct stack *stack)
+{
+	const struct stack_config *config = &stack->config;
+	uint32_t count = neighbours_wanted(config);
+	stack->neighbours.entries = rte_malloc_socket(
+		"neighbours", sizeof(struct neighbour) * count, 0, config->socket_id);
+	stack->neighbour_queues = rte_zmalloc_socket(
+		"neighbour_queues", sizeof(struct neighbour_queue) * count, 0, config->socket_id);
+	if (stack->neighbours.entries == NULL || stack->neighbour_queues == NULL)
+		return false;
+	neighbour_cache_init(&stack->neighbours, stack->neighbours.entries, count,
+			     config->secret[0]);
+	return true;
+}
 
 /* A packet is broadcast unless it has a target MAC (RFC 1122 2.3.2.1). */
 void
@@ -140,6 +168,7 @@ neighbour_limit_mss(struct stack *stack, struct flow flow, uint16_t *mss)
 	const struct tcp_config *tcp = stack_tcp_config(stack, &flow);
 	struct route route;
 	uint32_t most = tcp_default_mss(tcp);
+	*mss = (uint16_t)RTE_MIN(*mss, path_mtu_mss(stack, flow.remote));
 	if (stack->config.feed == NULL)
 		return;
 	if (find_route(stack, flow, &route))
@@ -171,17 +200,23 @@ drop(struct rte_mbuf *m, _Atomic uint64_t *counter)
 	return false;
 }
 
-/* last: the MAC that was used before; NULL: none. */
-static bool
-resolve(struct stack *stack, struct rte_mbuf *m, struct address hop, const uint8_t *last)
+/* Also sends the request, if one is due. */
+static struct neighbour_lookup
+look_up(struct stack *stack, struct address hop)
 {
 	struct neighbour_lookup found = neighbour_look_up(&stack->neighbours, hop, stack->now_us);
 	if (found.answer == NEIGHBOUR_ASK || found.refresh) {
 		send_request(stack, &found.request);
 		link_rearm(stack);
 	}
-	if (found.answer == NEIGHBOUR_NOBODY)
-		return drop(m, &stack->counters.arp_failed);
+	return found;
+}
+
+/* last: the MAC that was used before; NULL: none. */
+static bool
+resolve(struct stack *stack, struct rte_mbuf *m, struct address hop, const uint8_t *last)
+{
+	struct neighbour_lookup found = look_up(stack, hop);
 	if (found.answer != NEIGHBOUR_KNOWN && last == NULL) {
 		wait_for(stack, found.index, m);
 		return false;
@@ -260,9 +295,12 @@ neighbour_doubt(struct conn *conn)
 {
 	struct stack *stack = conn->stack;
 	struct route route = {.hop = next_hop(stack, conn->head.remote_address)};
-	if (stack->config.feed == NULL || find_route_of(conn, &route))
-		neighbour_distrust(&stack->neighbours, route.hop, stack->now_us);
 	conn->mac_until_us = 0;
+	if ((stack->config.feed != NULL && !find_route_of(conn, &route)) ||
+	    neighbour_find(&stack->neighbours, route.hop) == NULL)
+		return;
+	neighbour_distrust(&stack->neighbours, route.hop, stack->now_us);
+	look_up(stack, route.hop); /* the connection's next frame may be seconds away */
 }
 
 void
@@ -332,7 +370,9 @@ neighbour_tick(struct stack *stack)
 	uint32_t index;
 	bool failed;
 	neighbour_read_feed(stack);
-	while (neighbour_cache_tick(&stack->neighbours, stack->now_us, &request, &index, &failed)) {
+	/* Requests that find no room stay due for the next turn. */
+	while (stack->control_count < STACK_CONTROL_MAX / 2 &&
+	       neighbour_cache_tick(&stack->neighbours, stack->now_us, &request, &index, &failed)) {
 		if (failed)
 			queue_drop(stack, index);
 		else
@@ -341,8 +381,10 @@ neighbour_tick(struct stack *stack)
 }
 
 void
-neighbour_drop_all(struct stack *stack)
+neighbour_destroy(struct stack *stack)
 {
-	for (uint32_t i = 0; i < NEIGHBOURS_MAX; i++)
+	for (uint32_t i = 0; i < stack->neighbours.used; i++)
 		queue_drop(stack, i);
+	rte_free(stack->neighbours.entries);
+	rte_free(stack->neighbour_queues);
 }

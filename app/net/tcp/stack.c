@@ -139,7 +139,7 @@ stack_create(const char *name, const struct stack_config *config)
 		rte_malloc_socket("tcp_recoveries", sizeof(struct tcp_recovery) * recoveries,
 				  RTE_CACHE_LINE_SIZE, config->socket_id);
 	if (stack->flows == NULL || !has_places || stack->time_waits == NULL ||
-	    stack->recovery_memory == NULL ||
+	    stack->recovery_memory == NULL || !neighbour_create(stack) ||
 	    !reassembly_init(&stack->reassembly, &stack->counters, config->socket_id)) {
 		stack_destroy(stack);
 		rte_errno = ENOMEM;
@@ -186,7 +186,7 @@ stack_destroy(struct stack *stack)
 		stack->control_first = (stack->control_first + 1) % STACK_CONTROL_MAX;
 		stack->control_count--;
 	}
-	neighbour_drop_all(stack);
+	neighbour_destroy(stack);
 	reassembly_close(&stack->reassembly);
 	pins_drop(&stack->pins);
 	rte_hash_free(stack->flows);

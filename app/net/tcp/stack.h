@@ -119,8 +119,11 @@ struct conn *conn_secure(struct conn *conn, struct span host);
 /* Ends every connection with a RST, at the deadline of a shutdown. */
 void stack_abort_all(struct stack *stack);
 /* Has the next turns send gratuitous ARP, and begin duplicate address detection. IPv6 works only
- * after that has succeeded, which takes 1 s. */
+ * after that has succeeded, which takes 1 s. Rule "Mute port" of neighbour_cache.h begins too. */
 void stack_announce(struct stack *stack);
+/* Returns how long after the first stack_announce() the port was seen to work. It is 0 before that,
+ * and if it took longer than NEIGHBOUR_MUTE_US. */
+uint64_t stack_mute_us(const struct stack *stack);
 enum nd_state stack_ipv6_state(const struct stack *stack); /* for any thread */
 /* The link is back, or the port was restarted: takes its address, which may be a new one, announces
  * it, and offers the device long frames again. Connections go on. */

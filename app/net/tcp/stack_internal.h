@@ -34,6 +34,11 @@
 #define STACK_RECOVERIES_SHARE 4 /* and 1/4 of conn_share */
 /* How long a connection uses a MAC before it asks the neighbour cache again. */
 #define STACK_MAC_TRUST_US 1000000
+/* Entries of the neighbour cache, beside one for each connection of config.conn_share. */
+#define STACK_NEIGHBOURS_SPARE 4096u
+/* Hosts whose path MTU is remembered, and for how long (RFC 1191 6.3, RFC 8201 5.3). */
+#define STACK_PATHS_MAX 1024u
+#define STACK_PATH_US   UINT64_C(600000000)
 
 /* A connection that has had a segment lately is found here, without the flow table. Others share
  * its place, and it goes when the connection ends. */
@@ -76,6 +81,12 @@ struct neighbour_queue {
 	uint32_t count;
 };
 
+struct narrow_path { /* a router has reported a smaller MTU towards this host */
+	struct address address;
+	uint64_t until_us;
+	uint16_t mss; /* as in the option of a SYN */
+};
+
 struct stack {
 	struct stack_config config;
 	struct stack_counters counters;
@@ -110,7 +121,7 @@ struct stack {
 	struct tcp_recovery *recovery_memory;
 	struct tcp_recovery_pool recovery_pool;
 	struct neighbour_cache neighbours;
-	struct neighbour_queue neighbour_queues[NEIGHBOURS_MAX];
+	struct neighbour_queue *neighbour_queues; /* one for each of its entries */
 	uint32_t queued_shared; /* packets in them beyond NEIGHBOUR_QUEUE_OWN of each */
 	struct icmp_bucket icmp_bucket, reset_bucket;
 	struct prng prng;
@@ -131,10 +142,15 @@ struct stack {
 	struct nd nd;
 	struct mld mld;
 	_Atomic enum nd_state ipv6_state; /* of nd, for other threads */
+	bool link_is_new;                 /* link_tick() has yet to tell the neighbour cache */
+	uint64_t started_us, mute_us;     /* stack_mute_us() */
 	/* neighbour.c: when config.feed is read next, and the pause after that */
 	uint64_t feed_at_us;
 	uint32_t feed_pause_us;
 	uint32_t routes_generation; /* of the feed's routes, when it was last read */
+	/* path_mtu.c */
+	uint64_t paths_until_us; /* when the newest of them expires */
+	struct narrow_path paths[STACK_PATHS_MAX];
 	/* stack_other.c */
 	uint32_t notice_count;
 	uint8_t notices[STACK_BURST_MAX][STACK_NOTICE_LEN];
@@ -205,6 +221,7 @@ void stack_control_push(struct stack *stack, struct rte_mbuf *m);
 void stack_control_send(struct stack *stack, const uint8_t *frame, uint16_t len);
 
 /* neighbour.c: Ethernet addresses. */
+bool neighbour_create(struct stack *stack); /* false: there is no memory */
 /* True: m (a whole frame) has its destination MAC. False: it waits for its neighbour's reply,
  * or was dropped. */
 bool neighbour_resolve(struct stack *stack, struct rte_mbuf *m, struct address destination);
@@ -215,13 +232,18 @@ void neighbour_doubt(struct conn *conn);
 /* The cache entry at index has got its MAC: sends the frames that wait for it. */
 void neighbour_release(struct stack *stack, uint32_t index);
 void neighbour_send_arp(struct stack *stack, const struct arp_packet *arp);
-/* Lowers the MSS option of a SYN, ours or the peer's, to what the kernel's route allows. It does
- * nothing without a feed. */
+/* Lowers the MSS option of a SYN, ours or the peer's, to what the path is known to take, and to
+ * what the kernel's route allows if there is a feed. */
 __rte_cold void neighbour_limit_mss(struct stack *stack, struct flow flow, uint16_t *mss);
 /* Takes what config.feed has brought, if there is one. */
 void neighbour_read_feed(struct stack *stack);
 void neighbour_tick(struct stack *stack);
-void neighbour_drop_all(struct stack *stack);
+void neighbour_destroy(struct stack *stack);
+
+/* path_mtu.c. A router's report has made this connection's segments shorter: remembers that. */
+void path_mtu_remember(const struct conn *conn);
+/* Returns the largest MSS option for a new connection to this host, or UINT16_MAX. */
+uint16_t path_mtu_mss(struct stack *stack, struct address remote);
 
 /* link.c: our own addresses. The functions for ICMPv6 return false if the message is invalid. */
 void link_init(struct stack *stack);

@@ -42,6 +42,7 @@ icmp_too_big(struct stack *stack, const struct icmp_error *error)
 	if (conn == NULL || !tcp_path_mtu(&conn->tcp, error->mtu, error->seq, stack->now_us))
 		return;
 	counter_add(&stack->counters.path_mtu, 1);
+	path_mtu_remember(conn);
 	stack_conn_dirty(conn);
 }
 
@@ -107,8 +108,8 @@ send_answer(struct stack *stack, struct rte_mbuf *m, uint16_t len, struct addres
 		stack_control_push(stack, m);
 }
 
-/* No path MTU is kept outside of connections. Routers do not fragment IPv6, so its fragments have
- * the size that every path takes. */
+/* Path MTUs are kept only for TCP. Routers do not fragment IPv6, so its fragments have the size
+ * that every path takes. */
 static void
 send_fragments(struct stack *stack, const uint8_t *frame, uint16_t len, struct address destination)
 {

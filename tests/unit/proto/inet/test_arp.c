@@ -17,12 +17,15 @@ static const uint8_t peer_mac[6] = {2, 0, 0, 0, 0, 2};
 static const uint8_t other_mac[6] = {2, 0, 0, 0, 0, 3};
 static const uint8_t no_mac[6];
 
-static struct neighbour_cache cache; /* too large for some stacks; every test starts it anew */
+#define NEIGHBOURS_MAX 4096
+
+static struct neighbour entries[NEIGHBOURS_MAX];
+static struct neighbour_cache cache; /* every test starts it anew */
 
 static void
 start(void)
 {
-	neighbour_cache_init(&cache);
+	neighbour_cache_init(&cache, entries, NEIGHBOURS_MAX, 1);
 }
 
 static struct neighbour_lookup
@@ -157,16 +160,14 @@ START_TEST(three_requests_a_second_apart_then_nobody)
 	ck_assert_uint_eq(requests, 3);
 	ck_assert_uint_eq(failed_at, START + 3 * SECOND);
 	ck_assert_uint_eq(neighbour_cache_next_at(&cache), UINT64_MAX);
-	ck_assert_int_eq(resolve(PEER, failed_at).answer, NEIGHBOUR_NOBODY);
-	ck_assert_int_eq(resolve(PEER, failed_at + 3 * SECOND - 1).answer, NEIGHBOUR_NOBODY);
-	ck_assert_int_eq(resolve(PEER, failed_at + 3 * SECOND).answer, NEIGHBOUR_ASK);
-	for (unsigned i = 4; i < 7; i++) { /* and all of it again */
+	ck_assert_int_eq(resolve(PEER, failed_at).answer, NEIGHBOUR_ASK);
+	for (unsigned i = 1; i <= 3; i++) { /* and all of it again */
 		struct neighbour_request request;
 		uint32_t index;
 		bool failed;
 		ck_assert(neighbour_cache_tick(&cache, failed_at + i * SECOND, &request, &index,
 					       &failed));
-		ck_assert_int_eq(failed, i == 6);
+		ck_assert_int_eq(failed, i == 3);
 	}
 }
 END_TEST
@@ -480,6 +481,19 @@ START_TEST(random_events_keep_one_entry_per_address)
 				 cache.entries[b].state != NEIGHBOUR_FREE &&
 				 address_equal(cache.entries[a].address, cache.entries[b].address);
 	ck_assert_uint_eq(twice, 0);
+	unsigned listed = 0;
+	for (unsigned name = 0; name < NEIGHBOUR_LISTS; name++) {
+		unsigned count = 0;
+		for (uint32_t i = cache.lists[name].first; i != NEIGHBOUR_NONE;
+		     i = entries[i].later, count++) {
+			ck_assert_ptr_eq(neighbour_find(&cache, entries[i].address), &entries[i]);
+			ck_assert_int_eq(entries[i].state == NEIGHBOUR_PENDING,
+					 name == NEIGHBOURS_PENDING);
+		}
+		ck_assert_uint_eq(count, cache.lists[name].count);
+		listed += count;
+	}
+	ck_assert_uint_eq(listed, cache.used);
 }
 END_TEST
 

@@ -50,15 +50,14 @@ address_of(unsigned index)
 	return PEERS + (index & 255);
 }
 
-/* A segment from peer number index, with payload. */
 static struct rte_mbuf *
-frame_from(unsigned index, struct tcp_segment s, const char *payload)
+frame_from_host(uint32_t address, uint16_t port, struct tcp_segment s, const char *payload)
 {
 	struct packet_flow flow = {.source_mac = {{2, 0, 0, 0, 1, 1}},
 				   .destination_mac = {{2, 0, 0, 0, 0, 2}},
-				   .source = address_of(index),
+				   .source = address,
 				   .destination = OURS,
-				   .source_port = (uint16_t)(40000 + (index >> 8)),
+				   .source_port = port,
 				   .destination_port = PORT,
 				   .ttl = 64};
 	struct rte_mbuf *m = rte_pktmbuf_alloc(pool);
@@ -71,6 +70,13 @@ frame_from(unsigned index, struct tcp_segment s, const char *payload)
 	packet_tcp_checksum(at + 34, (uint16_t)(size + s.payload_len - 34), flow.source,
 			    flow.destination);
 	return m;
+}
+
+/* A segment from peer number index, with payload. */
+static struct rte_mbuf *
+frame_from(unsigned index, struct tcp_segment s, const char *payload)
+{
+	return frame_from_host(address_of(index), (uint16_t)(40000 + (index >> 8)), s, payload);
 }
 
 static void

@@ -2,7 +2,6 @@
  * its frame must leave as it was written.
  */
 #include "tests/unit/app/net/tcp/strangers.h"
-#include "tests/unit/proto/inet/known_neighbour.h"
 
 #define BYTES 100u
 
@@ -16,10 +15,7 @@ START_TEST(frames_that_wait_for_one_neighbour_never_go_to_another)
 		.operation = ARP_REPLY, .sender = address_of(1), .target = OURS};
 	struct tcp_segment sent;
 	memcpy(answer.sender_mac, conn->next_hop.bytes, 6);
-	neighbour_cache_init(&stack->neighbours);
-	for (uint32_t i = 1; i < NEIGHBOURS_MAX; i++)
-		know_neighbour(&stack->neighbours, address_from_ipv4(PEERS + 256 + i),
-			       answer.sender_mac, NOW);
+	neighbour_cache_init(&stack->neighbours, stack->neighbours.entries, 1, 0);
 	send_segment(stack, 2, syn(2), "", NOW);
 	ck_assert_uint_eq(collect(stack, 2, &sent, NOW), 0);
 	queue(conn, BYTES);
@@ -142,7 +138,7 @@ START_TEST(a_reply_does_not_wait_for_a_neighbour_that_the_cache_has_forgotten)
 	struct stack_config config = ordinary_config();
 	struct stack *stack = stack_with(&config);
 	struct conn *conn = connect_from(stack, 1, NOW - 2 * STACK_MAC_TRUST_US);
-	neighbour_cache_init(&stack->neighbours);
+	neighbour_cache_init(&stack->neighbours, stack->neighbours.entries, 1, 0);
 	queue(conn, BYTES);
 	ck_assert_uint_eq(segments_until_asked(stack, 1, &asked), 1);
 	ck_assert(asked);
@@ -159,7 +155,7 @@ START_TEST(and_when_no_connection_opens)
 	connect_from(stack, 1, NOW);
 	ck_assert_ptr_nonnull(
 		stack_connect(stack, address_from_ipv4(address_of(1)), PORT, NULL, NOW));
-	ck_assert_uint_gt(segments_until_asked(stack, 20, &asked), config.tcp.trouble_retries);
+	ck_assert_uint_eq(segments_until_asked(stack, 2, &asked), 2);
 	ck_assert(asked);
 	stack_destroy(stack);
 }
