@@ -377,7 +377,7 @@ repl_begin_turn(struct repl_lcore *l, uint64_t now_us)
 {
 	l->now_us = now_us;
 	l->disk_is_behind = aof_is_behind(l->persist);
-	l->awaits_role = l->node->owes_history || now_us < l->node->facts->role_awaited_until_us;
+	l->awaits_role = l->node->owes_history || repl_role_is_awaited(l);
 	repl_settle(l);
 	sync_repl_turn(l);
 	keep_alive(l);

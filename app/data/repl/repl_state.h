@@ -118,6 +118,7 @@ struct repl_lcore {
 	bool awaits_role;     /* in this turn, commands may wait for the role after a restart */
 	bool hangs;           /* the node waits for a hung thread, and may be replaced */
 	bool wakes_control;   /* the control lcore has something to log or to act on */
+	uint64_t mute_us;     /* stack_mute_us(): the wait for that role ends so much later */
 	uint64_t watch_at_us; /* next replica_watch() */
 	uint64_t resume_us;   /* end time of a pause to lift; 0: none */
 	/* One more than the stream offset up to which the most advanced of its replicas has been
@@ -128,3 +129,11 @@ struct repl_lcore {
 	uint64_t wait_offset; /* the stream offset of the WAIT that is being answered */
 	struct file_sender *file_sender; /* send_file.c; NULL: not needed so far */
 };
+
+/* Returns whether a restarted primary still holds commands for news of a successor. */
+static inline bool
+repl_role_is_awaited(const struct repl_lcore *l)
+{
+	uint64_t until_us = l->node->facts->role_awaited_until_us;
+	return until_us != 0 && l->now_us < until_us + l->mute_us;
+}

@@ -101,7 +101,7 @@ waits_for_role(const struct serve *serve, const struct call *call)
 			      !(call->command->flags & COMMAND_PUBSUB);
 	if (group_mode(l->node->group) & SLOT_MODE_OK)
 		return is_early_write;
-	return l->now_us < l->node->facts->role_awaited_until_us &&
+	return repl_role_is_awaited(l) &&
 	       (is_early_write || (call->admitted && call->key.at != NULL));
 }
 
