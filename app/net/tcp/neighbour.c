@@ -9,7 +9,6 @@
 #include <string.h>
 
 #include <rte_ether.h>
-#include <rte_malloc.h>
 #include <rte_mbuf.h>
 
 #include "app/net/tcp/stack_internal.h"
@@ -19,33 +18,6 @@
 /* The feed is polled by a timer, so that other nodes pay nothing for it. The pause is shortest
  * after a question, and doubles from there. */
 #define FEED_PAUSE_MIN_US 50u
-
-/* Each connection may have a neighbour of its own, unless the IPv4 subnet is too small for that. */
-static uint32_t
-neighbours_wanted(const struct stack_config *config)
-{
-	const struct packet_host *host = &config->host;
-	uint32_t most = host->address != 0 ? ~host->netmask : 0;
-	if (config->feed != NULL || !address_is_none(host->ipv6))
-		most = UINT32_MAX;
-	return RTE_MIN(config->conn_share, most) + STACK_NEIGHBOURS_SPARE;
-}
-
-bool
-neighbour_create(struct stack *stack)
-{
-	const struct stack_config *config = &stack->config;
-	uint32_t count = neighbours_wanted(config);
-	stack->neighbours.entries = rte_malloc_socket(
-		"neighbours", sizeof(struct neighbour) * count, 0, config->socket_id);
-	stack->neighbour_queues = rte_zmalloc_socket(
-		"neighbour_queues", sizeof(struct neighbour_queue) * count, 0, config->socket_id);
-	if (stack->neighbours.entries == NULL || stack->neighbour_queues == NULL)
-		return false;
-	neighbour_cache_init(&stack->neighbours, stack->neighbours.entries, count,
-			     config->secret[0]);
-	return true;
-}
 
 /* A packet is broadcast unless it has a target MAC (RFC 1122 2.3.2.1). */
 void
@@ -381,10 +353,8 @@ neighbour_tick(struct stack *stack)
 }
 
 void
-neighbour_destroy(struct stack *stack)
+neighbour_drop_all(struct stack *stack)
 {
 	for (uint32_t i = 0; i < stack->neighbours.used; i++)
 		queue_drop(stack, i);
-	rte_free(stack->neighbours.entries);
-	rte_free(stack->neighbour_queues);
 }

@@ -86,6 +86,33 @@ places_create(struct stack *stack)
 	return stack->conns != NULL;
 }
 
+/* Each connection may have a neighbour of its own, unless the IPv4 subnet is too small for that. */
+static uint32_t
+neighbours_wanted(const struct stack_config *config)
+{
+	const struct packet_host *host = &config->host;
+	uint32_t most = host->address != 0 ? ~host->netmask : 0;
+	if (config->feed != NULL || !address_is_none(host->ipv6))
+		most = UINT32_MAX;
+	return RTE_MIN(config->conn_share, most) + STACK_NEIGHBOURS_SPARE;
+}
+
+static bool
+neighbours_create(struct stack *stack)
+{
+	const struct stack_config *config = &stack->config;
+	uint32_t count = neighbours_wanted(config);
+	stack->neighbours.entries = rte_malloc_socket(
+		"neighbours", sizeof(struct neighbour) * count, 0, config->socket_id);
+	stack->neighbour_queues = rte_zmalloc_socket(
+		"neighbour_queues", sizeof(struct neighbour_queue) * count, 0, config->socket_id);
+	if (stack->neighbours.entries == NULL || stack->neighbour_queues == NULL)
+		return false;
+	neighbour_cache_init(&stack->neighbours, stack->neighbours.entries, count,
+			     config->secret[0]);
+	return true;
+}
+
 void
 stack_set_keepalive(struct stack *stack, uint32_t seconds)
 {
@@ -139,7 +166,7 @@ stack_create(const char *name, const struct stack_config *config)
 		rte_malloc_socket("tcp_recoveries", sizeof(struct tcp_recovery) * recoveries,
 				  RTE_CACHE_LINE_SIZE, config->socket_id);
 	if (stack->flows == NULL || !has_places || stack->time_waits == NULL ||
-	    stack->recovery_memory == NULL || !neighbour_create(stack) ||
+	    stack->recovery_memory == NULL || !neighbours_create(stack) ||
 	    !reassembly_init(&stack->reassembly, &stack->counters, config->socket_id)) {
 		stack_destroy(stack);
 		rte_errno = ENOMEM;
@@ -186,7 +213,9 @@ stack_destroy(struct stack *stack)
 		stack->control_first = (stack->control_first + 1) % STACK_CONTROL_MAX;
 		stack->control_count--;
 	}
-	neighbour_destroy(stack);
+	neighbour_drop_all(stack);
+	rte_free(stack->neighbours.entries);
+	rte_free(stack->neighbour_queues);
 	reassembly_close(&stack->reassembly);
 	pins_drop(&stack->pins);
 	rte_hash_free(stack->flows);

@@ -221,7 +221,6 @@ void stack_control_push(struct stack *stack, struct rte_mbuf *m);
 void stack_control_send(struct stack *stack, const uint8_t *frame, uint16_t len);
 
 /* neighbour.c: Ethernet addresses. */
-bool neighbour_create(struct stack *stack); /* false: there is no memory */
 /* True: m (a whole frame) has its destination MAC. False: it waits for its neighbour's reply,
  * or was dropped. */
 bool neighbour_resolve(struct stack *stack, struct rte_mbuf *m, struct address destination);
@@ -238,7 +237,7 @@ __rte_cold void neighbour_limit_mss(struct stack *stack, struct flow flow, uint1
 /* Takes what config.feed has brought, if there is one. */
 void neighbour_read_feed(struct stack *stack);
 void neighbour_tick(struct stack *stack);
-void neighbour_destroy(struct stack *stack);
+void neighbour_drop_all(struct stack *stack);
 
 /* path_mtu.c. A router's report has made this connection's segments shorter: remembers that. */
 void path_mtu_remember(const struct conn *conn);
