@@ -22,5 +22,7 @@ if dpdk.found() # preloaded by tests/interop/network/test_port_faults.py
 endif
 # Preloaded by tests/lab/aof.py.
 shared_module('faulty_disk', 'lab/faulty_disk.c', name_prefix: '', override_options: ['b_sanitize=none'])
+# Preloaded by tests/lab/cuts.py.
+shared_module('old_kernel', 'lab/old_kernel.c', name_prefix: '', override_options: ['b_sanitize=none'])
 # Preloaded by tests/interop/operations/test_clock_jumps.py.
 shared_module('faulty_tsc', 'lab/faulty_tsc.c', name_prefix: '', override_options: ['b_sanitize=none'])

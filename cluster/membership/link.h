@@ -28,10 +28,10 @@ struct node;
 #define LINK_RENEWAL_PARTS 128 /* a PING for the lease leaves 1/128 T later than the usual one */
 #define LINK_INBOUND_PINGS 4   /* in T, to a voter that leaves our own link unanswered */
 #define LINK_RANDOM_PICKS  5
-/* Attempts to connect are T/10 apart, within these bounds, as in Valkey 9.0 (RULES.md
+/* Attempts to connect are T/10 apart, as in Valkey 9.0, but within these bounds (RULES.md
  * "Periodic work"). */
 #define LINK_RETRY_MS_MIN     100
-#define LINK_RETRY_MS_MAX     1500
+#define LINK_RETRY_MS_MAX     1000
 #define LINK_HANDSHAKE_MS_MIN 1000 /* RULES.md "Constants": max(T, 1 s) */
 
 uint64_t link_handshake_timeout_ms(const struct cluster *c);

@@ -161,6 +161,12 @@ tcp_set_ts_offset(struct tcp *t, uint32_t offset)
 	t->ts_offset = offset;
 }
 
+void
+tcp_set_prompt(struct tcp *t)
+{
+	t->is_prompt = true;
+}
+
 /* ---- closing ---- */
 
 void

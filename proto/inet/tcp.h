@@ -150,6 +150,9 @@ void tcp_open_active(struct tcp *t, const struct tcp_config *config, tcp_seq iss
  * we have been up; and the same for the same pair of addresses and ports, so that they grow from
  * one connection to the next (RFC 7323 5.4, 7.1). Before the first tcp_output(). */
 void tcp_set_ts_offset(struct tcp *t, uint32_t offset);
+/* Makes the connection usable soon after a cut of any length. Its timeout grows only to
+ * TCP_PROMPT_RTO_US, or to four times that of a slow path. It ends after 255 of them in a row. */
+void tcp_set_prompt(struct tcp *t);
 
 /* RFC 9293 3.10.7.3 and 3.10.7.4, steps in its order. Fills *out in every case. Replies that the
  * RFC asks for (ACK, challenge ACK, RST) are pending, and come from tcp_output(). */

@@ -8,11 +8,21 @@
 #include "proto/inet/bounds.h"
 #include "proto/inet/tcp_state.h"
 
+/* Two doublings remain in any case, so that a path that has become slower is still measured. */
+static inline uint64_t
+tcp_rto_max(const struct tcp *t)
+{
+	if (!t->is_prompt)
+		return t->config->rto_max_us;
+	uint64_t slow_us = t->state >= TCP_ESTABLISHED ? (uint64_t)t->rtt.rto_us << 2 : 0;
+	return sooner(greater(slow_us, TCP_PROMPT_RTO_US), t->config->rto_max_us);
+}
+
 /* Returns the retransmit timeout with its backoff, in microseconds. */
 static inline uint64_t
 tcp_rto(const struct tcp *t)
 {
-	return sooner((uint64_t)t->rtt.rto_us << t->backoff, t->config->rto_max_us);
+	return sooner((uint64_t)t->rtt.rto_us << t->backoff, tcp_rto_max(t));
 }
 
 /* RFC 6298 5: a measurement ends the backoff. */

@@ -43,7 +43,8 @@
 #define TCP_MSS_DEFAULT_IPV6 1220
 #define TCP_WSCALE_MAX       14
 #define TCP_BACKOFF_MAX      16 /* doublings; rto_max_us ends them earlier */
-#define TCP_BACKOFF_DOUBTED  2  /* doublings that a slow path may explain */
+#define TCP_PROMPT_RTO_US    500000
+#define TCP_BACKOFF_DOUBTED  2 /* doublings that a slow path may explain */
 /* One challenge or out-of-window ACK in about this time. */
 #define TCP_CHALLENGE_US 500000
 #define TCP_TS_AGE_US    (24ull * 86400 * 1000000) /* RFC 7323 5.5 */
@@ -109,6 +110,7 @@ struct tcp {
 	uint8_t rcv_wscale; /* shift of the windows we send */
 	uint16_t snd_mss;   /* payload bytes of our largest segment */
 	uint8_t unmeasured; /* flights that timed out since a round trip was measured; it wraps */
+	bool is_prompt;     /* tcp_set_prompt() */
 	tcp_seq rcv_nxt;
 	tcp_seq rcv_edge; /* right edge of the window promised (tcp.h "The window never shrinks") */
 	tcp_seq snd_una;

@@ -116,7 +116,7 @@ silence_us(const struct tcp *t)
 	uint32_t before = excess(t->backoff, t->retries);
 	for (uint32_t i = 1; i <= t->retries; i++)
 		sum += sooner((uint64_t)t->rtt.rto_us << least(before + i, TCP_BACKOFF_MAX),
-			      t->config->rto_max_us);
+			      tcp_rto_max(t));
 	return sum;
 }
 
@@ -124,6 +124,8 @@ silence_us(const struct tcp *t)
 static bool
 is_hopeless(const struct tcp *t)
 {
+	if (t->is_prompt)
+		return t->retries == UINT8_MAX;
 	if (t->state < TCP_ESTABLISHED)
 		return t->retries >= t->config->syn_retries;
 	return t->retries > 0 && silence_us(t) >= t->config->give_up_us;

@@ -602,6 +602,8 @@ play_user(struct player *p, const char *word, const char *rest)
 		tcp_close(&p->tcp, p->now_us);
 	} else if (strcmp(word, "orphan") == 0) {
 		tcp_orphan(&p->tcp, p->now_us);
+	} else if (strcmp(word, "prompt") == 0) {
+		tcp_set_prompt(&p->tcp);
 	} else if (strcmp(word, "abort") == 0) {
 		tcp_abort(&p->tcp);
 	} else if (strcmp(word, "toobig") == 0) {

@@ -28,6 +28,8 @@
 /* Behind a long value, a read takes only enough for the parser to find the next one. */
 #define READ_HEAD 2048
 
+#define CHECKS_MAX 16 /* of backoffs, in a turn */
+
 enum direction { READING, WRITING, DIRECTIONS };
 
 struct kernel_conn {
@@ -41,13 +43,16 @@ struct kernel_conn {
 	bool may_write; /* its next write has been taken from the budget */
 	bool waits[DIRECTIONS];
 	TAILQ_ENTRY(kernel_conn) links[DIRECTIONS];
+	uint64_t check_at_us; /* of its backoff; 0: it is not in kernel->watched */
+	TAILQ_ENTRY(kernel_conn) watch_link;
 };
 
 struct kernel_conns {
 	struct layer_provider provider; /* first: kernel_of() */
 	TAILQ_HEAD(, kernel_conn) waiting[DIRECTIONS];
-	int write_budget;                /* what is left of it in this turn */
-	_Atomic uint64_t opened, closed; /* TCP connections */
+	TAILQ_HEAD(, kernel_conn) watched; /* in the order of check_at_us */
+	int write_budget;                  /* what is left of it in this turn */
+	_Atomic uint64_t opened, closed;   /* TCP connections */
 	struct socket_table table;
 	struct notes *notes;
 	_Atomic bool *is_announced;
@@ -89,6 +94,60 @@ note_error(struct kernel_conn *c, int error)
 {
 	if (c->place->is_tcp && c->error == 0)
 		c->error = error;
+}
+
+/* ---- links between nodes, while the peer owes them an answer ---- */
+
+static void
+unwatch(struct kernel_conns *kernel, struct kernel_conn *c)
+{
+	if (c->check_at_us != 0)
+		TAILQ_REMOVE(&kernel->watched, c, watch_link);
+	c->check_at_us = 0;
+}
+
+static void
+check_later(struct kernel_conns *kernel, struct kernel_conn *c)
+{
+	c->check_at_us = layer_now(&c->layer) + BACKOFF_CHECK_US;
+	TAILQ_INSERT_TAIL(&kernel->watched, c, watch_link);
+	kernel->provider.turn_at_us = TAILQ_FIRST(&kernel->watched)->check_at_us;
+}
+
+static void
+watch(struct kernel_conns *kernel, struct kernel_conn *c)
+{
+	if (c->check_at_us != 0 || !layer_is_prompt(&c->layer) || !c->place->is_tcp)
+		return;
+	c->place->backoff.calm_us = layer_now(&c->layer);
+	check_later(kernel, c);
+}
+
+static void
+check_backoffs(struct kernel_conns *kernel, uint64_t now_us)
+{
+	struct kernel_conn *c = TAILQ_FIRST(&kernel->watched);
+	for (unsigned i = 0; i < CHECKS_MAX && c != NULL && c->check_at_us <= now_us; i++) {
+		unwatch(kernel, c);
+		enum backoff_verdict verdict =
+			c->error == 0 ? backoff_check(&c->place->backoff, c->place->fd, now_us)
+				      : BACKOFF_IDLE;
+		if (verdict == BACKOFF_WAITING) {
+			check_later(kernel, c);
+		} else if (verdict == BACKOFF_ESCAPED) {
+			tcp_socket_prepare_close(c->place->fd, true);
+			note_error(c, ETIMEDOUT);
+			enqueue(kernel, c, READING);
+		}
+		c = TAILQ_FIRST(&kernel->watched);
+	}
+	kernel->provider.turn_at_us = c != NULL ? c->check_at_us : 0;
+}
+
+static uint32_t
+on_unacknowledged(const struct layer *layer)
+{
+	return tcp_socket_unacknowledged(((const struct kernel_conn *)layer)->place->fd);
 }
 
 /* ---- life of a connection ---- */
@@ -191,6 +250,8 @@ on_end(struct layer *layer)
 	counter_add(&kernel->closed, c->is_open && c->place->is_tcp);
 	dequeue(kernel, c, READING);
 	dequeue(kernel, c, WRITING);
+	unwatch(kernel, c);
+	backoff_release(&c->place->backoff, c->place->fd);
 	if (c->place->is_tcp && c->place->fd > 0 && (layer->aborted || !c->input_ended))
 		tcp_socket_prepare_close(c->place->fd, layer->aborted);
 	socket_table_release(&kernel->table, c->place);
@@ -295,6 +356,7 @@ write_socket(struct kernel_conns *kernel, struct kernel_conn *c)
 	ssize_t n = message.msg_iovlen == 1 ? send(fd, pieces[0].iov_base, len, MSG_NOSIGNAL)
 					    : sendmsg(fd, &message, MSG_NOSIGNAL);
 	kernel->table.active_us = layer_now(&c->layer);
+	watch(kernel, c);
 	if (n < 0 && errno != EAGAIN) {
 		note_error(c, errno);
 		shutdown(fd, SHUT_RDWR);
@@ -333,6 +395,8 @@ on_send(struct layer *layer)
 	if (!c->is_open) {
 		if (layer->closing)
 			layer_abort(layer);
+		else
+			watch(kernel, c);
 		return;
 	}
 	if (c->error == 0 && layer_sendable(layer) > 0)
@@ -369,6 +433,7 @@ on_turn(struct layer_provider *provider, uint64_t now_us)
 	struct kernel_conns *kernel = kernel_of(provider);
 	struct kernel_conn *c;
 	unsigned work = socket_table_poll(&kernel->table, now_us);
+	check_backoffs(kernel, now_us);
 	kernel->write_budget = WRITE_BUDGET;
 	for (; kernel->write_budget > 0 && (c = TAILQ_FIRST(&kernel->waiting[WRITING])) != NULL;
 	     work++) {
@@ -409,9 +474,11 @@ kernel_conns_open(const struct kernel_options *options)
 						   .end = on_end,
 						   .finish = on_finish,
 						   .turn = on_turn,
+						   .unacknowledged = on_unacknowledged,
 						   .allocator = options->allocator};
 	TAILQ_INIT(&kernel->waiting[READING]);
 	TAILQ_INIT(&kernel->waiting[WRITING]);
+	TAILQ_INIT(&kernel->watched);
 	kernel->table = (struct socket_table){.on_accept = on_accept,
 					      .on_events = on_events,
 					      .on_accept_error = on_accept_error,

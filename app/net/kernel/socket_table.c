@@ -69,6 +69,7 @@ take_place(struct socket_table *table)
 		atomic_store(&table->cursor, at);
 		atomic_fetch_add(&table->taken_count, 1);
 		place->replicates = place->is_outgoing = place->reports_room = false;
+		place->backoff = (struct backoff){0};
 		return place;
 	}
 	return NULL;
@@ -360,6 +361,7 @@ socket_table_close_sockets(struct socket_table *table, bool only_replication)
 	for (struct socket_place *p = table->places; p < table->places + table->place_count; p++) {
 		if (p->fd <= 0 || (only_replication && !p->replicates))
 			continue;
+		backoff_release(&p->backoff, p->fd);
 		if (p->is_tcp)
 			tcp_socket_prepare_close(p->fd, false);
 		close_and_clear(&p->fd);

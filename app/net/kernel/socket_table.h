@@ -11,6 +11,7 @@
 #include <stdbool.h>
 #include <stdint.h>
 
+#include "app/net/kernel/backoff.h"
 #include "app/sys/threads/idle.h"
 #include "proto/base/address.h"
 
@@ -26,6 +27,7 @@ struct socket_place {
 	int fd;            /* 0: none */
 	struct address remote;
 	uint16_t remote_port, local_port;
+	struct backoff backoff;
 	void *user;
 	struct socket_place *next; /* among the arrivals */
 };

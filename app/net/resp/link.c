@@ -44,10 +44,12 @@ link_connect(struct link *link, struct server *server, struct stack *stack, stru
 		link->conn = stack_connect(stack, peer->address, peer->port, link, now_us);
 	if (peer->tls)
 		link->conn = conn_secure(link->conn, peer->host);
-	if (link->conn != NULL)
+	if (link->conn != NULL) {
 		conn_head(link->conn)->is_link = true;
-	else if (status == LINK_OK)
+		conn_set_prompt(link->conn);
+	} else if (status == LINK_OK) {
 		status = LINK_NONE_FREE;
+	}
 	link->peer_done = status > LINK_RESOLVING;
 	return status;
 }
@@ -57,6 +59,7 @@ link_adopt(struct link *link, struct client *client)
 {
 	*link = (struct link){.conn = client->conn, .client = client, .connected = true};
 	client->session.flags |= SESSION_MIGRATION;
+	conn_set_prompt(client->conn);
 }
 
 void

@@ -56,6 +56,28 @@ conn_is_kernel(const struct conn *conn)
 	return (conn->flags & CONN_KERNEL) != 0;
 }
 
+void
+conn_set_prompt(struct conn *conn)
+{
+	while ((conn->flags & CONN_UPPER) && layer_of(conn)->lower != NULL)
+		conn = layer_of(conn)->lower;
+	tcp_set_prompt(&conn->tcp);
+	if (conn->flags & CONN_UPPER)
+		layer_remind(layer_of(conn));
+}
+
+bool
+conn_is_acknowledged(const struct conn *conn)
+{
+	if (conn->tx_bytes > 0 || (conn->flags & CONN_UPPER) == 0)
+		return conn->tx_bytes == 0;
+	const struct layer *layer = layer_of(conn);
+	if (layer->ended)
+		return false;
+	return layer->lower != NULL ? conn_is_acknowledged(layer->lower)
+				    : layer->provider->unacknowledged(layer) == 0;
+}
+
 struct address
 conn_local_address(const struct conn *conn)
 {
@@ -233,6 +255,12 @@ bool
 layer_replicates(const struct layer *layer)
 {
 	return (layer->upper->flags & CONN_REPLICATES) != 0;
+}
+
+bool
+layer_is_prompt(const struct layer *layer)
+{
+	return layer->upper->tcp.is_prompt;
 }
 
 bool

@@ -65,6 +65,8 @@ struct layer_provider {
 	void (*poll)(struct layer_provider *provider);
 	/* Does the work of stack_poll_kernel(). */
 	unsigned (*turn)(struct layer_provider *provider, uint64_t now_us);
+	/* Returns how many bytes the kernel still holds. Only the layer for its sockets has this. */
+	uint32_t (*unacknowledged)(const struct layer *layer);
 	/* Does the work of conn_next_peer_name(). Only TLS has this. */
 	bool (*peer_name)(struct layer *layer, enum peer_name kind, unsigned *cursor,
 			  struct span *name);
@@ -75,6 +77,7 @@ struct layer_provider {
 	LIST_HEAD(, layer) layers;
 	uint32_t open_count; /* layers that have not ended */
 	bool has_backlog; /* the provider sets it while turn() has work that no event announces */
+	uint64_t turn_at_us; /* and this to when turn() has work again; 0: never */
 	_Atomic bool rung;
 };
 
@@ -136,6 +139,8 @@ void layer_remind(struct layer *layer);
 uint32_t layer_unread(const struct layer *layer);
 /* Returns whether the user has called conn_set_replicates(). */
 bool layer_replicates(const struct layer *layer);
+/* Returns whether the user has called conn_set_prompt(). */
+bool layer_is_prompt(const struct layer *layer);
 /* Copies bytes to the user. Returns false without memory; some of them may have been delivered. */
 bool layer_deliver(struct layer *layer, struct span bytes);
 /* Returns the room at conn_set_target() that the next bytes may be written to; it may be empty. */

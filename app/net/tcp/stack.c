@@ -742,7 +742,8 @@ stack_next_at(const struct stack *stack)
 	for (unsigned i = 0; i < 2; i++)
 		if (others[i] < at)
 			at = others[i];
-	return at;
+	const struct layer_provider *kernel = stack->layers.providers[LAYER_KERNEL];
+	return kernel != NULL && kernel->turn_at_us != 0 ? RTE_MIN(at, kernel->turn_at_us) : at;
 }
 
 const struct stack_payload *

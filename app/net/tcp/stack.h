@@ -253,6 +253,9 @@ void conn_reference_labelled(struct conn *conn, struct conn_label *label, struct
 bool conn_has_its_share(const struct conn *conn);
 /* Unacknowledged and unsent bytes. */
 uint32_t conn_queued(const struct conn *conn);
+/* Returns whether the peer has acknowledged all bytes. conn_queued() omits those that a socket of
+ * the kernel has taken, so for such a connection this makes a system call. */
+bool conn_is_acknowledged(const struct conn *conn);
 /* Returns how many of the queued bytes have never been sent. */
 uint32_t conn_unsent(const struct conn *conn);
 /* Returns conn_queued() without the bytes in flight, as far as the node's budget covers those
@@ -278,6 +281,9 @@ void conn_figures(const struct conn *conn, struct conn_figures *out);
 
 /* From now on its frames leave before others of the same turn (stack_output_urgent()). */
 void conn_set_urgent(struct conn *conn);
+/* From now on it is usable within about 1 s of the end of a cut, however long that was. It ends if
+ * the peer is silent for about 2 minutes. This is for links between nodes. */
+void conn_set_prompt(struct conn *conn);
 /* From now on its bytes also count as replication traffic. */
 void conn_set_replicates(struct conn *conn);
 /* Bytes that are queued from now on stay until conn_uncork(), or until the connection is closed;

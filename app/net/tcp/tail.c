@@ -66,6 +66,7 @@ restart(struct tcp *t, uint64_t now_us)
 {
 	uint32_t window = RTE_MIN(t->cc.cwnd, t->cc.ssthresh);
 	t->recovery = NULL;
+	t->is_prompt = false; /* the keeper has limits of its own */
 	t->marks &= KEPT_MARKS;
 	t->pending = t->dup_acks = t->retries = t->backoff = t->unmeasured = 0;
 	t->send_at = t->snd_nxt;

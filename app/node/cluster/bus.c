@@ -572,6 +572,7 @@ accept_link(struct bus *bus, struct conn *conn)
 	bus->next_accepted += 2;
 	bus->accepted_now++;
 	link->conn = conn;
+	conn_set_prompt(conn);
 	set_state(link, LINK_OPEN);
 	note_ends(link);
 	conn_head(conn)->user = link;
@@ -669,6 +670,8 @@ dial(struct bus *bus, struct link *link)
 		link->conn = conn_secure(link->conn, span_of(link->host));
 	if (link->conn == NULL)
 		link_fail(bus, link, BUS_END_NO_ROUTE);
+	else
+		conn_set_prompt(link->conn);
 }
 
 static void

@@ -43,6 +43,7 @@ open_socket(struct last_stream *s, struct socket_table *sockets)
 						       head->remote_port, head->local_port);
 	if (place == NULL || !tcp_socket_written(place->fd, &s->written))
 		return false;
+	backoff_release(&place->backoff, place->fd);
 	s->fd = place->fd;
 	place->fd = 0;
 	return true;

@@ -157,6 +157,7 @@ replica_option(struct repl_lcore *l, struct client *client, struct span name, st
 	int64_t number;
 	struct session *session = &client->session;
 	(void)l;
+	conn_set_prompt(client->conn); /* a cut may come during the handshake */
 	if (span_is(name, "version") && number_parse(value.at, major_len(value), &number) &&
 	    number >= 0 && number <= UINT8_MAX)
 		session->replica_version = (uint8_t)number;
@@ -285,6 +286,7 @@ replica_ask(struct repl_lcore *l, struct client *client, struct span id, int64_t
 	r->asked_at_us = server_now_us(l->server);
 	session_replicates(l->server, &client->session);
 	conn_set_replicates(client->conn);
+	conn_set_prompt(client->conn);
 	entry_publish(r);
 	atomic_fetch_or(&l->node->senders, 1u << l->self);
 	struct replica **last = &l->replicas; /* snapshots go out in the order of requests */
