@@ -403,12 +403,15 @@ link_on_pong(struct cluster *c, uint32_t node, struct effects *out)
 }
 
 /* Broadcasts come on this link too. Those of Pollis have no gossip. Stock's look like an answer,
- * except to a port, which knows whether TCP has delivered our PING. */
+ * so a PONG counts only if TCP has delivered our PING. */
 void
 link_on_inbound_pong(struct cluster *c, uint32_t node, const struct bus_ping *pong)
 {
 	struct node *n = &c->nodes[node];
-	if (pong->gossip_count == 0 || queued_bytes(c, n->in) > 0)
+	const struct cluster_facts *facts = c->facts;
+	if (pong->gossip_count == 0 || n->in_acked_ms == n->in_asked_ms ||
+	    (facts->link_has_delivered != NULL &&
+	     !facts->link_has_delivered(facts->link_owner, n->in)))
 		return;
 	n->in_acked_ms = n->in_asked_ms;
 	health_on_answer(c, n);

@@ -776,6 +776,13 @@ bus_link_facts(void *bus_owner, bus_link id, struct link_facts *out)
 	return true;
 }
 
+bool
+bus_link_has_delivered(void *bus_owner, bus_link id)
+{
+	const struct link *link = link_find(bus_owner, id);
+	return link != NULL && link->state == LINK_OPEN && conn_is_acknowledged(link->conn);
+}
+
 struct address
 bus_peer(struct bus *bus, bus_link id)
 {

@@ -115,6 +115,8 @@ void bus_close(struct bus *bus, bus_link link);
 /* Fills out what CLUSTER LINKS shows of a link; called through struct cluster_facts, so bus_owner
  * is a struct bus. False: there is no such connection. */
 bool bus_link_facts(void *bus_owner, bus_link link, struct link_facts *out);
+/* Returns whether the peer has acknowledged all frames of bus_send(); it is called likewise. */
+bool bus_link_has_delivered(void *bus_owner, bus_link link);
 /* Returns the address at the other end of an open link, or else ADDRESS_NONE. */
 struct address bus_peer(struct bus *bus, bus_link link);
 /* Writes the two ends of an outbound link. Returns false if it is not open. */

@@ -92,12 +92,16 @@ def test_a_primary_that_cannot_dial_the_voters_serves_while_they_dial_it(ours, v
         serves_on(scene.lab, scene.primary, key)
 
 
-def test_broadcasts_of_a_voter_that_hears_nothing_renew_no_lease():
+@pytest.mark.parametrize("voters", [OURS, PEER])
+def test_broadcasts_of_a_voter_that_hears_nothing_renew_no_lease(voters):
     def is_fenced():
+        if voters == PEER:  # Valkey broadcasts only at the end of an import
+            lab.ask(voter, "CLUSTER", "DELSLOTS", SLOTS - 1)
+            lab.ask(voter, "CLUSTER", "SETSLOT", SLOTS - 1, "IMPORTING", lab.ask(scene.voters[0], "CLUSTER", "MYID"))
         lab.ask(voter, "CLUSTER", "SETSLOT", SLOTS - 1, "NODE", voter_id)
         return "fail (fenced)" in lab.log(scene.primary)
 
-    with Scene(Layout(timeout_ms=TIMEOUT_S * 1000), True) as scene:
+    with Scene(Layout(timeout_ms=TIMEOUT_S * 1000, voters_run=voters), True) as scene:
         lab, voter = scene.lab, scene.voters[-1]
         voter_id = lab.ask(voter, "CLUSTER", "MYID")
         restarts.write(scene, scene.primary, "key")

@@ -259,12 +259,11 @@ START_TEST(a_link_without_answers_is_replaced_before_the_lease_ends)
 END_TEST
 
 static bool
-has_unacknowledged_bytes(void *owner, bus_link link, struct link_facts *out)
+has_not_delivered(void *owner, bus_link link)
 {
 	(void)owner;
 	(void)link;
-	*out = (struct link_facts){.buffer_used = 1};
-	return true;
+	return false;
 }
 
 static uint64_t
@@ -293,9 +292,9 @@ START_TEST(a_voter_that_cannot_be_dialled_renews_the_lease_on_its_own_link)
 	ck_assert_uint_eq(node_fixture_sent(h, BUS_PING)->link, voter->in);
 	h->facts.now_ms += 10;
 	ck_assert_uint_eq(lease_after_inbound_pong(h, false), until_ms);
-	h->facts.link = has_unacknowledged_bytes;
+	h->facts.link_has_delivered = has_not_delivered;
 	ck_assert_uint_eq(lease_after_inbound_pong(h, true), until_ms);
-	h->facts.link = NULL;
+	h->facts.link_has_delivered = NULL;
 	ck_assert_uint_eq(lease_after_inbound_pong(h, true), asked_ms + HAND_T - HAND_T / 8);
 	ck_assert_uint_eq(voter->acked_ms, sent_ms); /* its address is not proved */
 	node_fixture_free(h);
