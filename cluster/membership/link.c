@@ -278,6 +278,15 @@ renewal_at(const struct cluster *c, const struct node *n)
 	       timeout_ms / LINK_RENEWAL_PARTS + 1;
 }
 
+/* Replicas of a synchronous shard have no other traffic by which they could tell that the other one
+ * still answers (RULES.md "Ready shard"). */
+static bool
+sibling_ping_is_due(const struct cluster *c, const struct node *n)
+{
+	return c->consent.on && n->out_up && n->ping_sent_ms == 0 && n->primary != 0 &&
+	       view_is_sibling(c, n) && c->now_ms - n->acked_ms >= SYNC_SIBLING_PING_MS;
+}
+
 /* While a node counts as unaware of an import, a deliberate claim of it is taken for a stale one
  * (slots.h "Unaware source"). So we keep that time short. */
 static bool
@@ -317,6 +326,8 @@ tick_ping(struct cluster *c, uint32_t node, struct effects *out)
 		return emit_ping(c, out, node, brief);
 	if (ping_is_due(c, n))
 		return emit_ping(c, out, node, brief);
+	if (sibling_ping_is_due(c, n))
+		return emit_ping(c, out, node, true);
 	if (n->out == 0 || n->ping_sent_ms != 0 || c->now_ms < renewal_at(c, n))
 		return true;
 	/* It takes the place of a usual PING that is almost due, and then needs the gossip. */

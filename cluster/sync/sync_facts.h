@@ -11,9 +11,10 @@
 #include "cluster/sync/roster.h"
 #include "proto/bus/msg.h"
 
-#define SYNC_LEASE_MS_MAX  2000
-#define SYNC_FOLLOWERS_MAX 8 /* further replicas join when one of these has gone */
-#define FOREIGN_PSYNCS_MAX 8 /* so many outsiders can be known to lack our data */
+#define SYNC_SIBLING_PING_MS 500 /* so that sync_ready can tell that the other replica answers */
+#define SYNC_LEASE_MS_MAX    2000
+#define SYNC_FOLLOWERS_MAX   8 /* further replicas join when one of these has gone */
+#define FOREIGN_PSYNCS_MAX   8 /* so many outsiders can be known to lack our data */
 
 /* Why a shard refuses writes (recovery.h). */
 enum sync_wait {

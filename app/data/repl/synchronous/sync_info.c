@@ -6,12 +6,32 @@
 #include "app/db/exec/info_fields.h"
 #include "proto/base/elapsed.h"
 
+/* A member that runs is heard at least once a second. */
+#define RECENT_US 2000000
+
 static bool
-has_failed(const struct repl *repl, const struct node_id *id)
+is_recent(const struct repl_lcore *l, uint64_t at_us)
+{
+	return at_us != 0 && elapsed(at_us, l->now_us) < RECENT_US;
+}
+
+static bool
+sibling_answers(const struct repl_lcore *l, const struct node_id *id)
 {
 	struct peer peer;
-	return peers_find(repl->peers, (struct span){id->bytes, NODE_ID_LEN}, &peer) == PEER_NONE ||
-	       peer.has_failed;
+	uint32_t index = peers_find(l->node->peers, (struct span){id->bytes, NODE_ID_LEN}, &peer);
+	return index != PEER_NONE && !peer.has_failed && is_recent(l, peer.acked_ms * 1000);
+}
+
+/* The set must be linked. */
+static bool
+set_answers(const struct repl_lcore *l)
+{
+	const struct sync_repl *s = &l->node->sync_repl;
+	for (uint32_t i = 0; i < s->record.roster.set.count; i++)
+		if (!is_recent(l, atomic_load(&s->commit.counted_links[i]->acked_at_us)))
+			return false;
+	return true;
 }
 
 /* A replica for which the shard has room is about to become a member. */
@@ -23,7 +43,7 @@ replica_is_ready(const struct repl_lcore *l)
 	const struct sync_set *members = &repl->sync_repl.record.roster.members;
 	struct node_id me = sync_repl_own_id(repl);
 	for (uint32_t i = 0; i < members->count; i++)
-		if (has_failed(repl, &members->ids[i]))
+		if (!node_id_equal(&members->ids[i], &me) && !sibling_answers(l, &members->ids[i]))
 			return false;
 	return sync_set_has(members, &me) || members->count == SYNC_SET_MAX ||
 	       !config->sync_eligible || config->cluster_replica_no_failover == NO_FAILOVER_YES;
@@ -39,9 +59,10 @@ sync_repl_is_ready(const struct repl_lcore *l)
 		s->whole && !roster->pending && roster->set.count == roster->members.count;
 	if (repl->role == REPL_REPLICA)
 		return repl_facts_link_up(repl->facts) &&
-		       (s->unguarded || (is_complete && replica_is_ready(l)));
+		       (s->unguarded ||
+			(is_complete && is_recent(l, s->record_us) && replica_is_ready(l)));
 	return is_complete && commit_has_roster(repl) && s->refusal != SYNC_REPL_NO_LEASE &&
-	       commit_linked(repl) == roster->members.count;
+	       commit_linked(repl) == roster->members.count && set_answers(l);
 }
 
 static bool
