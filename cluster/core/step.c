@@ -427,7 +427,7 @@ on_light(struct cluster *c, const struct cluster_event *event, struct effects *o
 	uint32_t node = view_by_link(c, event->link);
 	if (node == NODE_NONE || node_has(&c->nodes[node], NODE_HANDSHAKE)) {
 		emit_close(out, event->link);
-		link_on_down(c, event->link, false);
+		link_on_down(c, event->link);
 		refuse(c, out, NODE_NONE, MESSAGE_LIGHT_UNBOUND);
 		return;
 	}
@@ -451,7 +451,7 @@ is_filtered(struct cluster *c, const struct cluster_event *event, struct effects
 		return false;
 	if (c->debug.close_on_drop) {
 		emit_close(out, event->link);
-		link_on_down(c, event->link, false);
+		link_on_down(c, event->link);
 	}
 	return true;
 }
@@ -537,7 +537,7 @@ cluster_step(struct cluster *c, const struct cluster_event *event,
 		link_on_up(c, event->link, event->ip, out);
 		break;
 	case CLUSTER_LINK_DOWN:
-		link_on_down(c, event->link, event->by_fin);
+		link_on_down(c, event->link);
 		break;
 	case CLUSTER_LINK_ACCEPTED: /* the first frame will tell its node */
 		link_on_accept(c, out);
@@ -571,6 +571,9 @@ cluster_step(struct cluster *c, const struct cluster_event *event,
 		break;
 	case CLUSTER_WRONG_ID:
 		on_wrong_id(c, view_by_link(c, event->link), (uint32_t)event->number, out);
+		break;
+	case CLUSTER_STOP:
+		detector_on_stop(c, out);
 		break;
 	}
 	step_end(c, out);

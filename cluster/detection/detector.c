@@ -195,6 +195,21 @@ send_beats(struct cluster *c, struct effects *out)
 			send_beat(c, i, out);
 }
 
+/* A replica needs the offset of the last beat but one, so the final offset is sent twice. */
+void
+detector_on_stop(struct cluster *c, struct effects *out)
+{
+	struct detector *d = &c->detector;
+	bool keeps_role = !c->config.restart_handover && !c->consent.on;
+	d->beat_at_ms = UINT64_MAX;
+	for (struct replica_watch *w = d->watches; w < d->watches + DETECTOR_REPLICAS_MAX; w++) {
+		struct beat beat = {keeps_role ? 0 : w->echoed.term, c->now_ms,
+				    c->config.shard_timeout_ms};
+		for (unsigned i = 0; i < 2 && w->replica != 0 && beat.timeout_ms != 0; i++)
+			emit_may_be_lost(emit_beat(c, out, w->replica, &beat, c->facts->offset));
+	}
+}
+
 /* The question comes before the time to stop, so that a dead replica usually delays no reply. */
 static void
 limit_acknowledgements(struct cluster *c, struct replica_watch *w, struct effects *out)
@@ -245,25 +260,16 @@ detector_disarm(struct cluster *c)
 	c->detector.suspicion.term = c->detector.suspicion.first.asked_ms = 0;
 }
 
-/* A node that stops as asked resets its links. A FIN may come from the kernel of one that has died
- * with its keeper. That is a silence, even if connections are then refused. That kernel may also
- * send a reset, so a shard that confirms a silence by itself makes no such difference. */
-void
-detector_on_link_down(struct cluster *c, bool by_fin)
-{
-	c->detector.suspicion.has_seen_fin |= by_fin;
-	if (!c->detector.suspicion.has_seen_fin && sync_silence_confirmer(c) == NODE_NONE)
-		detector_disarm(c);
-}
-
-/* A primary's last beat can come after the end of its stream. A member that loses its link keeps
- * every write that it has acknowledged, and consent finds out whether that is enough. */
+/* A primary's last beat can come after the end of its stream. Within a term, its offset still tells
+ * what we lack. With sync-replication, a member that loses its link keeps every write that it has
+ * acknowledged, and consent finds out whether that is enough. */
 static bool
-may_suspect(const struct cluster *c)
+may_suspect(const struct cluster *c, uint64_t term)
 {
-	return c->config.quick_election &&
-	       (c->facts->primary_link_up ||
-		(consent_is_member(c) && sync_silence_confirmer(c) != NODE_NONE));
+	bool needs_no_link =
+		c->consent.on ? consent_is_member(c) && sync_silence_confirmer(c) != NODE_NONE
+			      : term == c->detector.suspicion.term;
+	return c->config.quick_election && (c->facts->primary_link_up || needs_no_link);
 }
 
 /* The stream up to a beat's offset may still be in the primary, so the one before counts. */
@@ -276,11 +282,10 @@ arm(struct cluster *c, const struct beat *beat, uint64_t offset)
 		d->longest_gap_ms = c->now_ms - s->heard_ms;
 	s->offsets[1] = s->term != 0 && s->offsets[0] < offset ? s->offsets[0] : offset;
 	s->offsets[0] = offset;
-	s->term = may_suspect(c) ? beat->term : 0;
+	s->term = may_suspect(c, beat->term) ? beat->term : 0;
 	s->timeout_ms = beat->timeout_ms;
 	s->heard_ms = c->now_ms;
 	s->first.asked_ms = 0;
-	s->has_seen_fin = false;
 }
 
 /* An ECHO of a term tells the primary that we have not replaced it, and no longer try to. */

@@ -80,7 +80,6 @@ struct suspicion {     /* a replica's, of its primary */
 	uint64_t timeout_ms, heard_ms;
 	uint64_t offsets[2];            /* the primary's, at the last beat and the one before */
 	struct question first, renewal; /* SUSPECT, and the last RENEW */
-	bool has_seen_fin;              /* since the last beat */
 };
 
 struct testimony {            /* a voter's, about one replica; part of struct node */
@@ -108,12 +107,12 @@ const char *detector_refusal_name(enum detector_refusal refusal);
 
 /* Handles all messages of this file. A RENEW has term 0 after a crash. */
 void detector_on_message(struct cluster *c, const struct received *m, struct effects *out);
-/* This replica suspects nothing until the next beat: its primary has ended or reset a link. */
+/* This replica suspects nothing until the next beat. */
 void detector_disarm(struct cluster *c);
 /* A link with the node has been established, in either direction. */
 void detector_on_new_link(struct cluster *c, uint32_t node);
-/* A link to our primary has ended, or could not be opened. */
-void detector_on_link_down(struct cluster *c, bool by_fin);
+/* Handles CLUSTER_STOP: a primary sends its last beats (RULES.md "Last beats"). */
+void detector_on_stop(struct cluster *c, struct effects *out);
 /* Drops what is known of a node that leaves the view. */
 void detector_forget(struct cluster *c, uint32_t node);
 /* Does what is due, and sets next_at_ms and acknowledges_until_ms. */

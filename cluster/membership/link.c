@@ -87,14 +87,12 @@ link_on_up(struct cluster *c, bus_link link, const char *own_ip, struct effects 
 }
 
 void
-link_on_down(struct cluster *c, bus_link link, bool by_fin)
+link_on_down(struct cluster *c, bus_link link)
 {
 	uint32_t node = view_by_link(c, link);
 	if (node == NODE_NONE)
 		return; /* we have closed and forgotten this link */
 	struct node *n = &c->nodes[node];
-	if (node == c->nodes[0].primary)
-		detector_on_link_down(c, by_fin);
 	if (n->in == link) {
 		/* A peer whose half of the handshake times out closes its link then. */
 		uint64_t open_ms = c->now_ms - n->in_lost_ms,

@@ -39,7 +39,7 @@ uint64_t link_handshake_timeout_ms(const struct cluster *c);
 uint64_t link_ping_interval_ms(const struct cluster *c, const struct node *n);
 /* These handle CLUSTER_LINK_UP and CLUSTER_LINK_DOWN. */
 void link_on_up(struct cluster *c, bus_link link, const char *own_ip, struct effects *out);
-void link_on_down(struct cluster *c, bus_link link, bool by_fin);
+void link_on_down(struct cluster *c, bus_link link);
 /* Handles CLUSTER_LINK_ACCEPTED (RULES.md "Return of a replaced primary"). */
 void link_on_accept(struct cluster *c, struct effects *out);
 /*

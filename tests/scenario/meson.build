@@ -24,7 +24,7 @@ foreach name : [
   'handover_primary_lost', 'handover_new_addresses', 'lost_winner', 'winner_reboots',
   'absent_replica', 'absent_with_more', 'absent_returns', 'absent_sibling', 'absent_cache',
   'load_alone', 'load_beside_replica',  'orderly_stop', 'orderly_stop_undecided', 'orderly_stop_loading',
-  'orderly_stop_winner_reboots',
+  'orderly_stop_winner_reboots', 'last_beats', 'last_beats_behind', 'last_beats_no_handover',
 ]
   test('scenario/' + name, scenario, args: files(name + '.txt'), suite: 'scenario', timeout: 60)
 endforeach

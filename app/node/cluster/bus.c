@@ -35,7 +35,6 @@ struct link {
 	struct conn *conn;     /* NULL: the host is being resolved, or the attempt failed */
 	char host[BUS_IP_LEN]; /* outbound: an address or a name, as the peer announces it */
 	uint16_t port;
-	bool has_fin;                                        /* the peer has closed it */
 	bool resolves;                                       /* it is in bus->resolving */
 	char ip[ADDRESS_TEXT_MAX], own_ip[ADDRESS_TEXT_MAX]; /* empty until it is connected */
 	uint64_t created_us;
@@ -285,11 +284,8 @@ link_free(struct bus *bus, struct link *link)
 static void
 report(struct bus *bus, const struct link *link, enum cluster_event_kind kind)
 {
-	struct cluster_event event = {.kind = kind,
-				      .link = link->id,
-				      .by_fin = link->has_fin,
-				      .ip = link->ip,
-				      .own_ip = link->own_ip};
+	struct cluster_event event = {
+		.kind = kind, .link = link->id, .ip = link->ip, .own_ip = link->own_ip};
 	if (kind == CLUSTER_LINK_UP)
 		event.ip = event.own_ip;
 	if (kind == CLUSTER_MESSAGE)
@@ -604,7 +600,6 @@ ready_conn(struct bus *bus, struct conn *conn)
 	bool is_ending = (events & (CONN_PEER_DONE | CONN_END)) != 0;
 	if (link->is_paused ? is_ending : (events & CONN_READABLE) != 0)
 		read_link(bus, link, is_ending);
-	link->has_fin |= (events & CONN_PEER_DONE) != 0;
 	if (is_ending && is_live(link)) {
 		gate_on_end(bus->of.gate, &link->gate);
 		link_fail(bus, link, BUS_END_PEER);

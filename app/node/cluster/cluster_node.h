@@ -112,6 +112,8 @@ struct cluster_node *cluster_node_create(const struct cluster_node_options *opti
 					 char error[CLUSTER_NODE_ERROR_MAX]);
 /* Writes what nodes.conf still lacks, waits for the disk, and frees the node. It may be NULL. */
 void cluster_node_destroy(struct cluster_node *node);
+/* Queues the last frames, when the data lcores have stopped. */
+void cluster_node_stop(struct cluster_node *node);
 /* Call this after the last turn. cluster_node_destroy() then writes the note into nodes.conf,
  * or that of a primary without sync-replication (cluster/election/last_run.h). */
 void cluster_node_leave_note(struct cluster_node *node, struct sync_note note);

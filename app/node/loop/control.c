@@ -394,22 +394,30 @@ turn_stack(struct local_node *node, uint64_t now_us)
 	return transmit(node, now_us) || received > 0;
 }
 
-/* Resets every bus link, so that peers notice at once that this node has ended. */
-void
-control_end(struct local_node *node)
+static void
+transmit_all(struct local_node *node)
 {
 	struct rte_mbuf *frames[CONTROL_BURST];
-	if (node->control_stack == NULL)
-		return;
 	uint64_t now_us = clock_now_us(&node->clock);
 	uint16_t n;
-	cluster_node_leave_note(node->cluster, sync_repl_note(node->repl));
-	stack_abort_all(node->control_stack);
 	do {
 		n = stack_output(node->control_stack, frames, CONTROL_BURST, now_us);
 		wire_send(&node->wire, 0, frames, n);
 	} while (n == CONTROL_BURST);
 	wire_flush(&node->wire, 0);
+}
+
+/* Resets every bus link, so that peers notice at once that this node has ended. */
+void
+control_end(struct local_node *node)
+{
+	if (node->control_stack == NULL)
+		return;
+	cluster_node_stop(node->cluster);
+	transmit_all(node);
+	cluster_node_leave_note(node->cluster, sync_repl_note(node->repl));
+	stack_abort_all(node->control_stack);
+	transmit_all(node);
 }
 
 static bool

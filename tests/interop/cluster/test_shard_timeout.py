@@ -4,11 +4,12 @@ import contextlib
 import ctypes
 import os
 import pathlib
+import signal
 import time
 
 import pytest
 
-from lab import BUILD, NODE_IP, PORT, Connection, Down, Node, Refusal, check, fields, release, wait_until
+from lab import BUILD, NODE_IP, PORT, Connection, Down, Node, Refusal, check, fields, release, stays, wait_until
 from lab.background import running
 from lab.counter import PinnedCounter
 from lab.detector import PRIMARY, REPLICA, TAG, VOTER_START_S, VOTERS, await_watched, between, total, watched_shard
@@ -117,6 +118,21 @@ def test_a_lost_host_is_replaced_and_acknowledges_no_later_write():
         check(resets(lab, PRIMARY) > 0, "the clients with held replies were reset")
         await_beats(lab, REPLICA)
         lose_host(lab, control_lcore_stopped, REPLICA, PRIMARY)
+
+
+@pytest.mark.shapes("kernel")
+def test_a_primary_that_stops_in_order_is_replaced_unless_it_keeps_its_role():
+    with watched_shard(TIMEOUT_MS) as lab:
+        await_beats(lab, PRIMARY)
+        lab.kill(PRIMARY, signal.SIGTERM)
+        wait_until(lambda: serves(lab, REPLICA), "the replica takes over")
+        check(lab.counters(REPLICA)["cluster_silence_confirmed"] == 1, "the detector found it")
+        lab.start(PRIMARY)
+        await_watched(lab, REPLICA, PRIMARY)
+        await_beats(lab, REPLICA)
+        lab.ask(REPLICA, "CONFIG", "SET", "cluster-restart-handover", "no")
+        lab.kill(REPLICA, signal.SIGTERM)
+        stays(lambda: not serves(lab, PRIMARY), "the replica waits", 2 * TIMEOUT_S)
 
 
 def test_a_deaf_primary_is_replaced_and_acknowledges_no_later_write():

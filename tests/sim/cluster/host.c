@@ -497,6 +497,8 @@ host_shut_down(struct world *w, struct host *h)
 	if (!h->alive)
 		return;
 	say(w, h, "shuts down");
+	if (!h->paused)
+		host_event(w, h, &(struct cluster_event){.kind = CLUSTER_STOP});
 	struct cluster_facts facts = host_facts(w, h);
 	h->repl.saved = h->repl.copy;
 	h->repl.saved_shard = h->repl.copy_shard;

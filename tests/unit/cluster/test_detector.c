@@ -242,37 +242,32 @@ START_TEST(a_beat_or_the_window_closes_the_question)
 }
 END_TEST
 
-START_TEST(no_suspicion_without_a_term_and_a_stream_or_after_a_closed_link)
+START_TEST(no_suspicion_without_a_term_and_a_stream)
 {
-	for (int reason = 0; reason < 3; reason++) {
+	for (int reason = 0; reason < 2; reason++) {
 		struct scene s = scene_new(REPLICA);
 		s.h->facts.primary_link_up = reason != 0;
 		say(&s, s.p, MODULE_BEAT, of_term(reason == 1 ? 0 : TERM));
-		if (reason == 2)
-			node_fixture_step(s.h,
-					  &(struct cluster_event){.kind = CLUSTER_LINK_DOWN,
-								  .link = s.h->c->nodes[s.p].in});
 		ck_assert_uint_eq(wait_for(&s, s.c, MODULE_SUSPECT), UINT64_MAX);
 		node_fixture_free(s.h);
 	}
 }
 END_TEST
 
-START_TEST(a_fin_is_a_silence_until_the_next_beat)
+START_TEST(links_that_end_are_a_silence)
 {
-	for (int beats_again = 0; beats_again < 2; beats_again++) {
+	for (int has_restarted = 0; has_restarted < 2; has_restarted++) {
 		struct scene s = scene_new(REPLICA);
 		const struct node *primary = &s.h->c->nodes[s.p];
-		struct cluster_event down = {
-			.kind = CLUSTER_LINK_DOWN, .link = primary->out, .by_fin = true};
 		say(&s, s.p, MODULE_BEAT, of_term(TERM));
-		node_fixture_step(s.h, &down);
-		if (beats_again)
-			say(&s, s.p, MODULE_BEAT, of_term(TERM));
-		down = (struct cluster_event){.kind = CLUSTER_LINK_DOWN, .link = primary->in};
-		node_fixture_step(s.h, &down);
+		s.h->facts.primary_link_up = false;
+		say(&s, s.p, MODULE_BEAT, of_term(TERM + has_restarted)); /* after its stream */
+		const bus_link links[] = {primary->in, primary->out};
+		for (unsigned i = 0; i < 2; i++)
+			node_fixture_step(s.h, &(struct cluster_event){.kind = CLUSTER_LINK_DOWN,
+								       .link = links[i]});
 		ck_assert_uint_eq(wait_for(&s, s.c, MODULE_SUSPECT),
-				  beats_again ? UINT64_MAX : SILENCE);
+				  has_restarted ? UINT64_MAX : SILENCE);
 		node_fixture_free(s.h);
 	}
 }
@@ -580,9 +575,8 @@ main(void)
 		a_deaf_primary_stops_its_beats_and_asks_for_no_agreement,
 		beats_to_a_disregarded_replica_slow_down_and_never_stop,
 		a_replaced_primary_keeps_its_limit, a_quorum_of_confirmations_starts_the_election,
-		a_beat_or_the_window_closes_the_question,
-		no_suspicion_without_a_term_and_a_stream_or_after_a_closed_link,
-		a_fin_is_a_silence_until_the_next_beat, our_own_stall_is_no_silence,
+		a_beat_or_the_window_closes_the_question, no_suspicion_without_a_term_and_a_stream,
+		links_that_end_are_a_silence, our_own_stall_is_no_silence,
 		only_our_primary_gets_the_echo_of_a_term,
 		a_voter_confirms_after_an_unanswered_probe_and_stands_by_it,
 		an_echo_or_an_agreement_during_the_probe_prevents_the_confirmation,
