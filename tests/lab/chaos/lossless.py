@@ -27,6 +27,8 @@ NEW_MEMBERS = (4, 5)
 VOTERS = {"r1": stock.DEBIAN, "r2": "valkey-9.1"}
 PROGRESS_TIMEOUTS = 60
 LOOK_S = 0.2
+AGAIN_S = 1.0  # a second fault comes at most so long after the end of the first
+LONG_FAULT_S = 8  # TCP would by then wait for seconds between its retransmissions
 
 
 def create_cluster(mode: bool, always: bool, timeout_s: float) -> Cluster:
@@ -44,12 +46,13 @@ class Shard:
         self.lab, self.mode, self.workload = lab, mode, workload
         self.timeout_s, self.progress_s = timeout_s, PROGRESS_TIMEOUTS * timeout_s
         self.strikes: list[Callable[[], None]] = [self.single_fault, self.split_brain, self.storm,
-                                                  self.storm, self.other_shard_fails]
+                                                  self.storm, self.other_shard_fails, self.two_in_a_row,
+                                                  self.two_in_a_row]
         self.round: list[Callable[[], None]] = []  # the strikes that are left of it
         self.random = random.Random(seed)
         self.counts: collections.Counter[str] = collections.Counter()
         self.primary = MEMBERS[0]
-        self.longest_outage = 0.0
+        self.longest_outages: dict[str, float] = collections.defaultdict(float)  # by what came before
         self.always = lab.ask(self.primary, "CONFIG", "GET", "appendonly")[1] == b"yes"
         self.ids = {who: lab.ask(who, "CLUSTER", "MYID").decode()
                     for who in MEMBERS + NEW_MEMBERS}
@@ -180,8 +183,23 @@ class Shard:
             self.note(words, who)
 
     def single_fault(self) -> None:
+        self.outlast_fault(self.random.choice((self.primary, *MEMBERS)), "a single fault")
+
+    def two_in_a_row(self) -> None:
+        """The first fault kills no member, so writes must go on during the second too."""
+        first, second = self.random.sample(MEMBERS, 2)
+        if self.random.random() < 0.25:
+            self.freeze(first)
+        else:
+            self.cut(first, self.lab.everybody())
+        time.sleep(self.random.uniform(0, LONG_FAULT_S))
+        self.heal()
+        time.sleep(self.random.uniform(0, AGAIN_S))
+        self.note("second faults", second)
+        self.outlast_fault(second, "a second fault")
+
+    def outlast_fault(self, who: int, occasion: str) -> None:
         """Writes must go on while the fault lasts."""
-        who = self.random.choice((self.primary, *MEMBERS))
         kind, begun = self.random.choice(("kill", "restart", "freeze", "cut")), time.monotonic()
         if kind == "freeze":
             self.freeze(who)
@@ -194,7 +212,7 @@ class Shard:
         since = time.monotonic()
         wait_until(lambda: self.workload.acked_at > since, f"writes go on after a {kind} of {who}",
                    self.progress_s)
-        self.longest_outage = max(self.longest_outage, time.monotonic() - begun)
+        self.longest_outages[occasion] = max(self.longest_outages[occasion], time.monotonic() - begun)
         time.sleep(self.random.uniform(0, 2 * self.timeout_s))
 
     def split_brain(self) -> None:

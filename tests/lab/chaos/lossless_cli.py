@@ -3,8 +3,9 @@ the clients' history is strictly serializable for each slot.
 
 The shard has a primary and two replicas. Redis 7.0 and Valkey 9.1 are the other two voters. Members
 are killed, restarted empty or from old files, frozen, cut off in one or both directions, and sent
-CLUSTER FAILOVER, FORCE and BUMPEPOCH. Writes must go on during a single fault, and the shard must
-recover by itself after each episode. tests/history describes the workload and the checker.
+CLUSTER FAILOVER, FORCE and BUMPEPOCH. Writes must go on during a single fault, also if that comes
+within 1 s of the end of a cut or freeze. The shard must recover by itself after each episode.
+tests/history describes the workload and the checker.
 
 Full coverage is required, and the other voters fail while long scripts run. A new shard of two
 nodes gets its first slots by MIGRATE or by atomic migration, while primaries are killed, and gives
@@ -92,7 +93,8 @@ def run(shard: Shard | SilentShard, seconds: float) -> None:
         print(f"{time.monotonic() - begun:5.0f} s: {summary}", flush=True)
     summary = judge(shard, list(shard.workload.history))
     print(", ".join(f"{count} {kind}" for kind, count in sorted(shard.counts.items())))
-    print(f"longest outage after a single fault: {shard.longest_outage:.1f} s")
+    for occasion, outage_s in shard.longest_outages.items():
+        print(f"longest outage after {occasion}: {outage_s:.1f} s")
     print(f"whole history of {time.monotonic() - begun:.0f} s: {summary}")
     check(shard.mode or not re.search(r", 0 of them lost", summary),
           "no write was lost without the mode, so these faults prove nothing")

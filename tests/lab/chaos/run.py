@@ -3,7 +3,7 @@
     with Cluster(6, options=members.OPTIONS, network=Routers) as lab:
         run = Run(lab, pairs, seed); run.begin(); run.faults(seconds); violations = run.finish()
 
-One fault at a time (kinds below), or two in different shards. Before a fault every shard is whole, and after it has been healed every shard must
+One fault at a time (kinds below), or two in different shards. Some are followed within 1 s by a brief cut or pause of one node. Before a fault every shard is whole, and after it has been healed every shard must
 be whole again within HEALED_S, with all views equal and cluster_state ok: else the run fails, as it does when history.py finds a violation.
 Which faults, which shards and how long is the seed's; who is primary then, and when exactly things happen, is not.
 """
@@ -28,6 +28,7 @@ EQUAL_S = 15
 CLIENTS_LEFT = 4
 WRITERS = 2  # of each shard
 PROGRESS_S = 5
+AGAIN_S = 1.0  # the longest time until a second strike, and its longest duration
 
 
 class Unhealed(Exception):
@@ -44,6 +45,7 @@ class Run:
         self.beside = [kind for kind in BESIDE if only is None or kind.__name__ in only]
         check(self.kinds, f"no kind of fault is called {only}: there are {', '.join(kind.__name__ for kind, _ in kinds)}")
         self.random = random.Random(seed)
+        self.again = random.Random(f"again {seed}")  # apart, so that a seed keeps its first faults
         self.ranges = [(i * SLOTS // len(pairs), (i + 1) * SLOTS // len(pairs) - 1) for i in range(len(pairs))]
         self.begun = self.told = time.monotonic()
         self.writers, self.readers, self.noise = [], [], []
@@ -129,8 +131,21 @@ class Run:
             self.pairs = shards(self.lab)
             self.play(steps)
             heal(self.lab)
+            if self.again.random() < 0.3:
+                self.strike_again(self.again.choice(self.pairs[shard]))
             self.doing += "; healing"
             self.healed_in = max(self.healed_in, self.until(lambda: whole(self.lab), "whole after " + self.doing, HEALED_S))
+
+    def strike_again(self, who):
+        """It is shorter than the node timeout: a failover to a replica that has not caught up could lose writes."""
+        self.count["second_strike"] = self.count.get("second_strike", 0) + 1
+        self.sleep(self.again.uniform(0, AGAIN_S))
+        if self.again.random() < 0.5:
+            self.lab.strike("stop", who)
+        else:
+            self.lab.network.cut(directions({who}, self, "both"))
+        self.sleep(self.again.uniform(0, AGAIN_S))
+        heal(self.lab)
 
     def play(self, steps):
         """Generators that say how long until their next step, all at the same time."""
