@@ -47,7 +47,7 @@ def watched_shard(timeout_ms: int, options: Sequence[str] = (), **more: Any) -> 
         started = time.monotonic()
         lab.form(SLOTS, {REPLICA: PRIMARY})
         await_watched(lab, PRIMARY, REPLICA)
-        wait_until(lambda: lab.counters(REPLICA)["cluster_longest_beat_gap_ms"] > 0,
+        wait_until(lambda: timeout_ms == 0 or lab.counters(REPLICA)["cluster_longest_beat_gap_ms"] > 0,
                    "the replica gets beats")
         time.sleep(max(0, started + VOTER_START_S - time.monotonic()))
         yield lab

@@ -10,6 +10,7 @@ import pytest
 from lab import Cluster, Connection, Routers, aof, check, fields, wait_until
 from lab.background import running
 from lab.counter import PinnedCounter
+from lab.cuts import rejecting
 from lab.detector import SLOTS, TAG, between
 from lab.sync_shard import ALWAYS
 
@@ -49,6 +50,15 @@ def test_a_cut_or_pause_of_2_s_is_harmless_by_default(server):
         lab.strike("stop", primary)
         time.sleep(2)
         lab.recover("stop", primary)
+
+
+@pytest.mark.repeats_on_kernel
+@pytest.mark.parametrize("server", [pytest.param(VALKEY, marks=pytest.mark.long), "pollis"])
+def test_a_reject_rule_of_2_s_is_harmless_by_default(server):
+    with unharmed_shard(server, network=Routers) as (lab, primary, writer):
+        with rejecting(lab, primary):
+            time.sleep(2)
+            writer.await_more()
 
 
 @pytest.mark.long
