@@ -121,14 +121,14 @@ START_TEST(a_replica_that_could_not_take_writes_asks_only_the_voters)
 }
 END_TEST
 
-START_TEST(a_reset_link_disarms_only_a_replica_that_needs_the_voters)
+START_TEST(a_reset_link_disarms_no_replica)
 {
 	for (int is_pair = 0; is_pair < 2; is_pair++) {
 		(is_pair ? be_pair : be_watching)();
 		node_fixture_step(h, &(struct cluster_event){.kind = CLUSTER_LINK_DOWN,
 							     .link = h->c->nodes[primary].in});
 		node_fixture_tick(h, SILENCE);
-		ck_assert((node_fixture_told(h, voters[0], MODULE_SUSPECT) == NULL) == is_pair);
+		ck_assert_ptr_nonnull(node_fixture_told(h, voters[0], MODULE_SUSPECT));
 	}
 }
 END_TEST
@@ -247,7 +247,7 @@ main(void)
 			 the_other_member_alone_confirms_a_silence,
 			 the_arbiter_confirms_while_its_tiebreak_can_be_won,
 			 a_replica_that_could_not_take_writes_asks_only_the_voters,
-			 a_reset_link_disarms_only_a_replica_that_needs_the_voters,
+			 a_reset_link_disarms_no_replica,
 			 a_beat_after_the_end_of_the_stream_arms_a_whole_member,
 			 a_stall_of_our_own_is_no_silence,
 			 while_the_other_replica_is_not_ready_nobody_confirms_for_2_s,
