@@ -113,6 +113,13 @@ has_exported_keys(unsigned node, unsigned slot)
 	       seen[node].lengths[slot] == 0;
 }
 
+static bool
+file_is_older(const struct rdb_load *load, uint64_t at_us)
+{
+	return !load->from_aof &&
+	       load->written_ms <= (env_unix_us() - (scheduler_now_us() - at_us)) / 1000;
+}
+
 static void
 follow_log(unsigned node, unsigned slot, bool is_new_owner)
 {
@@ -152,7 +159,9 @@ follow_log(unsigned node, unsigned slot, bool is_new_owner)
 			c->discarded &= ~(copies_shard(node) | heirs_of(node));
 		if (has[i] && is_from_old_file && has_left && !HAS(c->holders | c->ended, node))
 			c->outdated |= BIT(node);
-		if (has[i] && predates_import && !HAS(c->holders, node))
+		bool predates_return = is_from_old_file && HAS(c->passed_on, node) &&
+				       file_is_older(load, c->discarded_us[node]);
+		if (has[i] && (predates_import || predates_return) && !HAS(c->holders, node))
 			c->outdated |= BIT(node);
 		if (has[i] && !HAS(c->holders | c->ended, node)) {
 			c->got_us[node] = scheduler_now_us();

@@ -68,12 +68,12 @@ may_be_unsaved(const struct loss *l, unsigned node)
 }
 
 /* Returns the siblings that had the write when the node lost it. One that had migrated to another
- * shard by then does not count. */
+ * shard by then does not count, nor one whose file is from before the slot left and came back. */
 static unsigned
 survivors_of(const struct copies *c, unsigned node)
 {
 	unsigned siblings = facts[node].siblings;
-	unsigned set = (c->holders | c->discarded) & siblings & ~BIT(node);
+	unsigned set = (c->holders | c->discarded) & siblings & ~c->outdated & ~BIT(node);
 	FOR_EACH (other, set & c->discarded)
 		if (c->discarded_us[other] < c->ended_us[node] &&
 		    !HAS(siblings, facts[other].primary) &&
