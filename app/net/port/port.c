@@ -135,6 +135,13 @@ create_pools(struct port *port, uint16_t private_size, char error[PORT_ERROR_MAX
 		tsan_show_pool(port->control_pool);
 		return 0;
 	}
+	if (rte_errno == EINVAL) {
+		snprintf(error, PORT_ERROR_MAX,
+			 "DPDK lacks the mempool driver for %s: install it. The usual one is "
+			 "librte_mempool_ring",
+			 rte_mbuf_best_mempool_ops());
+		return -EINVAL;
+	}
 	snprintf(error, PORT_ERROR_MAX,
 		 "out of memory for %u mbufs of %u bytes: increase EAL memory (-m or hugepages), "
 		 "or lower rx-mbufs",

@@ -46,6 +46,7 @@ CASES = [
     (EAL + ["-l", "0,1", "--vdev", "net_null0", "--", *IP, "--mtu", "100"], "mtu"),
     (EAL + ["-l", "0,1", "--vdev", "net_null0", "--", *IP, "--rx-mbufs", "1000"], "rx-mbufs"),
     (["-l", "0,1", "-m", "4000000", "--no-pci", "--in-memory", "--", *IP], "pollis-hugepages reserve"),
+    (EAL + ["-l", "0,1", "--vdev", "net_null0", "--mbuf-pool-ops-name", "nosuch", "--", *IP], "lacks the mempool driver for nosuch"),
     (EAL + ["-l", "0,1", "--nosuch", "--", *IP], "unknown EAL option"),
     (EAL + ["-l", "0,1", "--vdev", "net_null0", "--", *IP, "--net-impair", "lots"], "net-impair"),
     (EAL + ["-l", "0,1", "--vdev", "net_null0", "--", *IP, "--maxclients", "900000"], "memory"),
