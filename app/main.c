@@ -22,6 +22,7 @@
 #include "app/db/config/config.h"
 #include "app/db/config/ports.h"
 #include "app/db/config/proc_title.h"
+#include "app/db/config/set_settings.h"
 #include "app/net/port/device.h"
 #include "app/net/port/port.h"
 #include "app/net/port/profile.h"
@@ -449,7 +450,7 @@ log_start(const struct config *config, enum supervision supervision)
 	log_warning("Pollis version=%s, bits=64, pid=%d, just started", POLLIS_VERSION,
 		    (int)getpid());
 	log_warning("Configuration loaded%s%s", config->file[0] != '\0' ? ": " : "", config->file);
-	const char *mode = config->cluster_enabled ? "cluster" : "standalone";
+	const char *mode = config_is_sharded(config) ? "cluster" : "standalone";
 	if (config_is_portless(config)) {
 		log_notice("Running mode=%s, port=%u.", mode, config_main_port(config));
 		log_notice(

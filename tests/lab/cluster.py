@@ -144,10 +144,12 @@ class Cluster:
             program = [*pollis_command(f"{self.name}-{who}", device, self.lcores(who), self.memory,
                                        build=self.own_builds.get(who, self.build)), *self.network.options(who),
                        *self.admission, "--maxclients", "64", "--rx-mbufs", "4096", *shape().options]
-        return [*self.prefix_command, *self.own_prefix(who), *program, "--save", "", "--dir", self.folder,
-                "--dbfilename", f"{who}.rdb", "--appenddirname", f"{who}.appendonlydir",
-                "--cluster-enabled", "yes",
-                "--cluster-config-file", f"{who}.nodes.conf", *self.options, *self.own_options(who)]
+        return [*self.prefix_command, *self.own_prefix(who), *program, "--save", "",
+                *self.files_and_mode(who), *self.options, *self.own_options(who)]
+
+    def files_and_mode(self, who: Who) -> list[str]:
+        return ["--dir", self.folder, "--dbfilename", f"{who}.rdb", "--appenddirname", f"{who}.appendonlydir",
+                "--cluster-enabled", "yes", "--cluster-config-file", f"{who}.nodes.conf"]
 
     def start(self, *nodes: Who, ready: str = process.READY) -> None:
         """Starts the nodes side by side, and connects each once it has logged ready."""

@@ -9,6 +9,7 @@
 #include "app/db/config/config_table.h"
 #include "app/db/config/passwords.h"
 #include "app/db/config/ports.h"
+#include "app/db/config/set_settings.h"
 #include "proto/base/address.h"
 #include "proto/base/glob.h"
 
@@ -292,6 +293,8 @@ config_set_bytes(struct config *config, const char *name, struct span value, boo
 	config->tls_version += (row->flags & RELOADS_TLS) != 0;
 	entry->written = true;
 	entry->place = config->place;
+	if (row->kind == KIND_REPLICA_SET)
+		config_imply_set(config);
 	/* Otherwise a cluster with TLS would send masterauth and its keys to the plain port. */
 	if (!config_is_given(config, "tls-replication"))
 		config->tls_replication = config->cluster_enabled && config->tls_cluster;
@@ -309,7 +312,7 @@ config_has_password(const struct config *config)
 uint32_t
 config_databases(const struct config *config)
 {
-	uint32_t count = config->cluster_enabled ? config->cluster_databases : config->databases;
+	uint32_t count = config_is_sharded(config) ? config->cluster_databases : config->databases;
 	return count < DATABASES_MAX ? count : DATABASES_MAX;
 }
 
@@ -323,8 +326,11 @@ refuse_ports(const struct config *config, char *error)
 }
 
 static enum config_result
-refuse_replicaof(const struct config *config, char *error)
+refuse_mode(const struct config *config, char *error)
 {
+	const char *why = config_refuse_set(config);
+	if (why != NULL)
+		return config_bad(error, why);
 	if (config->sync_replication && !config->cluster_enabled)
 		return config_bad(error,
 				  "sync-replication needs cluster-enabled yes: only a cluster "
@@ -350,7 +356,7 @@ bool
 config_next_problem(const struct config *config, struct config_problem *problem)
 {
 	static enum config_result (*const checks[])(const struct config *, char *) = {
-		config_check_networks, refuse_ports, refuse_replicaof};
+		config_check_networks, refuse_ports, refuse_mode};
 	problem->result = CONFIG_OK;
 	while (problem->result == CONFIG_OK && problem->next < config_table_count) {
 		size_t i = problem->next++;

@@ -16,6 +16,7 @@
 #include "app/db/config/config_lines.h"
 #include "app/db/config/config_table.h"
 #include "app/db/config/config_text.h"
+#include "app/db/config/set_settings.h"
 #include "proto/base/assert.h"
 
 /* As in Redis, this line is written once, above the directives that are appended. */
@@ -363,8 +364,11 @@ config_rewrite(const struct config *config, const char *old, size_t old_len, cha
 	ASSERT(config_table_count <= SEEN_MAX);
 	bool has_memory = r.words != NULL && config_init(&r.defaults) &&
 			  config_index_create(&r.user_lines, &config->user_lines);
-	if (has_memory)
+	if (has_memory) {
+		r.defaults.replica_set = config->replica_set; /* what it implies needs no line */
+		config_imply_set(&r.defaults);
 		rewrite_text(&r, old, old + old_len);
+	}
 	config_index_free(&r.user_lines);
 	config_free(&r.defaults);
 	config_buffer_free(r.words);

@@ -59,6 +59,13 @@ take_primary(struct config *config, const char *value, char *error)
 	return CONFIG_OK;
 }
 
+static enum config_result
+take_replica_set(struct config *config, const char *value, char *error)
+{
+	const char *why = replica_set_parse(value, &config->replica_set);
+	return why != NULL ? config_bad(error, why) : CONFIG_OK;
+}
+
 /* ---- limits, policies, events ---- */
 
 /* Parses "normal 0 0 0 replica 256mb 64mb 60". */
@@ -215,6 +222,8 @@ config_take_special(struct config *config, const struct directive *row, const ch
 		return config_take_gateway(config, value, error);
 	if (row->kind == KIND_PRIMARY)
 		return take_primary(config, value, error);
+	if (row->kind == KIND_REPLICA_SET)
+		return take_replica_set(config, value, error);
 	if (row->kind == KIND_IDLE_MODE)
 		return take_idle_mode(config, value, error);
 	if (row->kind == KIND_OUTPUT_LIMITS)
@@ -241,6 +250,8 @@ config_show_special(const struct config *config, const struct directive *row,
 	} else if (row->kind == KIND_PRIMARY && config->replicaof_port != 0) {
 		snprintf(value, CONFIG_VALUE_MAX, "%s %u", config->replicaof_host,
 			 config->replicaof_port);
+	} else if (row->kind == KIND_REPLICA_SET) {
+		replica_set_text(&config->replica_set, value, CONFIG_VALUE_MAX);
 	} else if (row->kind == KIND_IDLE_MODE) {
 		snprintf(value, CONFIG_VALUE_MAX, "%s",
 			 config->idle_mode == IDLE_BUSY ? "busy" : "adaptive");

@@ -442,6 +442,8 @@ const struct directive config_table[] = {
 		  READ(min_replicas_max_lag_s)),
 	/* cluster */
 	DIRECTIVE("cluster-enabled", FLAGS(FIXED), YES_NO("no"), READ(cluster_enabled)),
+	DIRECTIVE("replica-set", FLAGS(WORDS | DERIVED), SPECIAL(KIND_REPLICA_SET, ""),
+		  READ(replica_set)),
 	DIRECTIVE("cluster-port", FLAGS(FIXED), NUMBER(0, 65535, "0"), READ(cluster_port)),
 	DIRECTIVE("cluster-config-file", FLAGS(FIXED), TEXT("nodes.conf"),
 		  READ(cluster_config_file)),

@@ -38,6 +38,7 @@ enum config_kind {
 	KIND_EVICTION,
 	KIND_SAVE,
 	KIND_SHUTDOWN,
+	KIND_REPLICA_SET,
 };
 
 enum config_flag {

@@ -5,6 +5,7 @@
 #include <stdint.h>
 
 #include "app/db/config/choices.h"
+#include "app/db/config/replica_set.h"
 #include "app/db/config/save_points.h"
 #include "app/db/config/tls_values.h"
 #include "app/db/store/evict.h"
@@ -142,7 +143,8 @@ struct config { /* directives that no code reads are only kept as texts, in entr
 	/* cluster; see cluster/RULES.md "Directives", and struct cluster_config for our own
 	 * directives */
 	bool cluster_enabled;
-	uint16_t cluster_port; /* 0: port + 10000 */
+	struct replica_set replica_set; /* set_settings.h */
+	uint16_t cluster_port;          /* 0: port + 10000 */
 	char cluster_config_file[CONFIG_TEXT_MAX];
 	enum config_save cluster_config_save_behavior;
 	enum secret_rights cluster_secret_rights;

@@ -7,6 +7,7 @@
 
 #include "app/db/config/config.h"
 #include "app/db/config/ports.h"
+#include "app/db/config/set_settings.h"
 #include "proto/base/address.h"
 
 #define VARIABLE_MAX 600 /* the longest is the path of the configuration file */
@@ -28,7 +29,7 @@ variable(const struct config *config, const char *program, const char *name, cha
 			 address_text(networks_main(&config->networks), address),
 			 config_main_port(config));
 	else if (strcmp(name, "server-mode") == 0)
-		snprintf(value, VARIABLE_MAX, "%s", config->cluster_enabled ? "[cluster]" : "");
+		snprintf(value, VARIABLE_MAX, "%s", config_is_sharded(config) ? "[cluster]" : "");
 	else if (strcmp(name, "config-file") == 0)
 		snprintf(value, VARIABLE_MAX, "%s", config->file[0] != '\0' ? config->file : "-");
 	else if (strcmp(name, "port") == 0)

@@ -125,8 +125,10 @@ struct sync_waits {                                       /* sync_wait.h */
 
 struct server_group {
 	unsigned count;
-	const struct slot_table *slots; /* cluster mode: who serves what; NULL: we serve all */
-	_Atomic uint32_t mode;          /* enum slot_mode, outside cluster mode */
+	bool sharded; /* clients see slots: false on a standalone node and in a replica set */
+	/* With a table, the cluster protocol decides our role and who serves what. */
+	const struct slot_table *slots;
+	_Atomic uint32_t mode;                 /* enum slot_mode, outside cluster mode */
 	const struct reply_cache *reply_cache; /* replies of CLUSTER; NULL: none */
 	/* min-replicas-to-write: a bit for each, from app/data/repl */
 	_Atomic uint64_t good_replicas;
@@ -171,6 +173,12 @@ struct server_group {
 };
 
 #define GROUP_HOLDS_SLOTS (UINT32_C(1) << 31) /* in transfers, while held_slots is not NULL */
+
+static inline bool
+group_is_replica_set(const struct server_group *group)
+{
+	return group->slots != NULL && !group->sharded;
+}
 
 /* Returns whether a MIGRATE command is under way on any member. */
 static inline bool

@@ -4,6 +4,7 @@
 #include <string.h>
 
 #include "app/db/config/ports.h"
+#include "app/db/config/set_settings.h"
 #include "app/db/exec/replay/reader.h"
 #include "app/net/resp/client.h"
 #include "app/sys/threads/resolver.h"
@@ -156,7 +157,7 @@ link_auth_words(const struct config *config, struct span argv[3])
 	argv[argc++] = SPAN("AUTH");
 	if (config->masteruser[0] != '\0')
 		argv[argc++] = span_of(config->masteruser);
-	argv[argc++] = config_secret_bytes(&config->masterauth);
+	argv[argc++] = config_primary_password(config);
 	return argc;
 }
 

@@ -20,6 +20,7 @@
 #include "app/data/stream/stream_memory.h"
 #include "app/db/cmd/commands.h"
 #include "app/db/config/ports.h"
+#include "app/db/config/set_settings.h"
 #include "app/db/exec/handler.h"
 #include "app/db/store/slot_table.h"
 #include "app/node/loop/control.h"
@@ -571,6 +572,7 @@ create_cluster(struct local_node *node, char error[NODE_ERROR_MAX])
 		return -EINVAL;
 	node->control_calls.cluster = node->cluster;
 	node->group.slots = cluster_node_slots(node->cluster);
+	node->group.sharded = config_is_sharded(node->config);
 	node->group.reply_cache = cluster_node_reply_cache(node->cluster);
 	node->repl->slots = cluster_node_slots_writable(node->cluster);
 	node->control_calls.repl = node->repl;

@@ -4,6 +4,7 @@
 
 #include "app/data/repl/replica/sync_end.h"
 #include "app/db/config/ports.h"
+#include "app/db/config/set_settings.h"
 #include "app/sys/threads/idle.h"
 #include "proto/base/address.h"
 #include "proto/base/fields.h"
@@ -132,7 +133,7 @@ identity_on_answer(struct repl_lcore *l, struct span answer)
 static bool
 password_must_wait(struct repl_lcore *l)
 {
-	if (l->node->slots != NULL && server_config(l->server)->masterauth.len > 0)
+	if (l->node->slots != NULL && config_primary_password(server_config(l->server)).len > 0)
 		identity_doubt(l);
 	return identity_is_in_doubt(l);
 }
@@ -173,7 +174,7 @@ greet(struct repl_lcore *l)
 			return true;
 		break;
 	case GREET_AUTH:
-		if (config->masterauth.len == 0)
+		if (config_primary_password(config).len == 0)
 			break;
 		return say(l, auth, link_auth_words(config, auth));
 	case GREET_PORT:

@@ -228,7 +228,7 @@ cmd_cluster(struct server *server, struct call *call, struct resp_writer *w)
 static void
 cmd_trimslots(struct server *server, struct call *call, struct resp_writer *w)
 {
-	if (server->group->slots == NULL || server->hooks.migration.migrate_slots == NULL)
+	if (!server->group->sharded || server->hooks.migration.migrate_slots == NULL)
 		resp_error(refuse_in_handler(server, REFUSAL_NO_CLUSTER_MODE, w),
 			   "ERR This instance has cluster support disabled");
 	else
@@ -240,7 +240,7 @@ cmd_trimslots(struct server *server, struct call *call, struct resp_writer *w)
 static void
 cmd_asking(struct server *server, struct call *call, struct resp_writer *w)
 {
-	if (server->group->slots == NULL) {
+	if (!server->group->sharded) {
 		resp_error(refuse_in_handler(server, REFUSAL_NO_CLUSTER_MODE, w),
 			   "ERR This instance has cluster support disabled");
 		return;

@@ -12,6 +12,7 @@
 #include "app/db/cmd/command.h"
 #include "app/db/cmd/version.h"
 #include "app/db/config/ports.h"
+#include "app/db/config/set_settings.h"
 #include "app/db/exec/info_fields.h"
 #include "app/db/exec/table/command_list.h"
 #include "app/db/store/keyspace_hide.h"
@@ -57,7 +58,7 @@ info_server(struct server *s, const struct info_sums *sums, struct text *t)
 	const struct info_field fields[] = {
 		INFO_TEXT("redis_version", REPORTED_VERSION),
 		INFO_TEXT("pollis_version", s->identity.version),
-		INFO_TEXT("redis_mode", s->group->slots != NULL ? "cluster" : "standalone"),
+		INFO_TEXT("redis_mode", s->group->sharded ? "cluster" : "standalone"),
 		INFO_TEXT("redis_git_sha1", "00000000"),
 		INFO_NUMBER("redis_git_dirty", 0),
 		INFO_TEXT("redis_build_id", build),
@@ -167,7 +168,7 @@ static void
 info_cluster(struct server *s, const struct info_sums *sums, struct text *t)
 {
 	(void)sums;
-	text_add(t, "cluster_enabled:%d\r\n", s->config.cluster_enabled);
+	text_add(t, "cluster_enabled:%d\r\n", config_is_sharded(&s->config));
 }
 
 /* The members add their figures at different moments, so a sum may be slightly out of range. */

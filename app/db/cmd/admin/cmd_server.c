@@ -5,6 +5,7 @@
 #include "app/db/cmd/command.h"
 #include "app/db/cmd/scripts/busy.h"
 #include "app/db/config/passwords.h"
+#include "app/db/config/set_settings.h"
 #include "app/db/exec/admit/refuse.h"
 #include "app/db/exec/clients/users.h"
 #include "app/db/exec/stats/private_words.h"
@@ -140,9 +141,12 @@ apply_or_refuse(struct server *server, const struct config *changed, const struc
 {
 	const struct span name = call->argv[2];
 	const struct lcore_hooks *hooks = &server->hooks.lcore;
-	if (changed->sync_replication && !changed->cluster_enabled) {
+	const char *why = config_refuse_set_change(&server->config, changed);
+	if (why == NULL && changed->sync_replication && !changed->cluster_enabled)
+		why = "sync-replication needs cluster-enabled yes";
+	if (why != NULL) {
 		reply_config_set_failed(refuse_in_handler(server, REFUSAL_CONFIG_BAD_VALUE, w),
-					name, "sync-replication needs cluster-enabled yes");
+					name, why);
 		return false;
 	}
 	struct span password = config_secret_bytes(&changed->requirepass);
@@ -152,7 +156,7 @@ apply_or_refuse(struct server *server, const struct config *changed, const struc
 		reply_out_of_memory(w);
 		return false;
 	}
-	const char *why = hooks->reconfigure(hooks->owner, call, changed);
+	why = hooks->reconfigure(hooks->owner, call, changed);
 	if (why != NULL) {
 		acl_user_free(users_context(server).allocator, user);
 		reply_config_set_failed(refuse_in_handler(server, REFUSAL_CONFIG_BAD_VALUE, w),

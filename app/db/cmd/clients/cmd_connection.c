@@ -149,7 +149,7 @@ reply_hello(struct server *server, struct session *session, struct resp_writer *
 	resp_bulk_text(w, "id");
 	resp_integer(w, (int64_t)session->id);
 	resp_bulk_text(w, "mode");
-	resp_bulk_text(w, server->group->slots != NULL ? "cluster" : "standalone");
+	resp_bulk_text(w, server->group->sharded ? "cluster" : "standalone");
 	resp_bulk_text(w, "role");
 	resp_bulk_text(w, node_acts_as_replica(group_mode(server->group)) ? "replica" : "master");
 	resp_bulk_text(w, "modules");

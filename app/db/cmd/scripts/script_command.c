@@ -104,7 +104,7 @@ refusal_of_slot(struct scripting *s, const struct call *call)
 {
 	uint8_t text[RESP_ROOM_MAX];
 	struct resp_writer w = {.at = text, .end = text + sizeof(text), .sink = &call_nowhere};
-	if (s->server->group->slots == NULL || call->key.at == NULL ||
+	if (!s->server->group->sharded || call->key.at == NULL ||
 	    (s->session.flags & SESSION_PRIMARY))
 		return NULL;
 	enum redirect redirect = redirect_check(s->server, call, &w);
@@ -146,7 +146,7 @@ static void
 note_refused_write(struct script_run *run, const struct server *server, const struct call *write)
 {
 	const struct call *routed = run->call->key.at != NULL ? run->call : write;
-	if (server->group->slots == NULL || run->read_only || !redirect_is_for_primary(routed))
+	if (!server->group->sharded || run->read_only || !redirect_is_for_primary(routed))
 		return;
 	run->needs_primary = true;
 	run->refused_slot = routed->key.slot;

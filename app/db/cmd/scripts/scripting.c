@@ -267,7 +267,7 @@ refusal_of_start(const struct server *server, const struct call *call, unsigned 
 {
 	if (flags & SCRIPT_UNFLAGGED)
 		return NULL;
-	if ((flags & SCRIPT_NO_CLUSTER) && server->group->slots != NULL)
+	if ((flags & SCRIPT_NO_CLUSTER) && server->group->sharded)
 		return "ERR Can not run script on cluster, 'no-cluster' flag is set.";
 	if (!(flags & SCRIPT_NO_WRITES) && (call->command->flags & COMMAND_READONLY))
 		return "ERR Can not execute a script with write flag using *_ro command.";

@@ -103,7 +103,7 @@ static void
 cmd_clusterscan(struct server *server, struct call *call, struct resp_writer *w)
 {
 	struct key_scan scan = {.reply_cursor = reply_cursor};
-	if (server->group->slots == NULL) {
+	if (!server->group->sharded) {
 		resp_error(refuse_in_handler(server, REFUSAL_NO_CLUSTER_MODE, w),
 			   "ERR This instance has cluster support disabled");
 		return;

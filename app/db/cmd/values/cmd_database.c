@@ -66,7 +66,7 @@ check_database(struct server *server, int64_t db, struct resp_writer *w)
 static bool
 check_mode(struct server *server, const char *what, struct resp_writer *w)
 {
-	bool allowed = server->group->slots == NULL || keyspace_databases(server->keys) > 1;
+	bool allowed = !server->group->sharded || keyspace_databases(server->keys) > 1;
 	if (!allowed)
 		resp_errorf(refuse_in_handler(server, REFUSAL_CLUSTER_MODE, w),
 			    "ERR %s is not allowed in cluster mode", what);
@@ -108,7 +108,7 @@ cmd_swapdb(struct server *server, struct call *call, struct resp_writer *w)
 {
 	const struct span *argv = call->argv;
 	int64_t first, second;
-	if (server->group->slots != NULL)
+	if (server->group->sharded && !(call->session->flags & SESSION_PRIMARY))
 		resp_error(refuse_in_handler(server, REFUSAL_CLUSTER_MODE, w),
 			   "ERR SWAPDB is not allowed in cluster mode");
 	else if (!number_parse(argv[1].at, argv[1].len, &first) || !is_int(first))

@@ -108,8 +108,8 @@ take_pattern(const struct server *server, const struct call *call, uint32_t i, s
 	bool by = span_is(call->argv[i], "by");
 	bool finds = finds_keys(pattern);
 	bool names_keys = by ? finds : !span_equal(pattern, SPAN("#"));
-	if (server->group->slots != NULL && !(call->session->flags & SESSION_PRIMARY) &&
-	    names_keys && pattern_slot(pattern) != o->slot) {
+	if (server->group->sharded && !(call->session->flags & SESSION_PRIMARY) && names_keys &&
+	    pattern_slot(pattern) != o->slot) {
 		resp_errorf(w,
 			    "ERR %s option of SORT denied in Cluster mode when keys formed by the "
 			    "pattern may be in different slots.",

@@ -366,7 +366,7 @@ lay_out_restore(struct transfer *t, struct span name, const struct entry *e)
 	size_t from;
 	lay_out_begin(t);
 	add_header(t, '*', t->order.replace ? 5 : 4);
-	add_word(t, t->server->group->slots != NULL ? SPAN("RESTORE-ASKING") : SPAN("RESTORE"));
+	add_word(t, t->server->group->sharded ? SPAN("RESTORE-ASKING") : SPAN("RESTORE"));
 	add_header(t, '$', name.len);
 	from = close_text(t, 0);
 	add_piece(t, name);

@@ -405,7 +405,7 @@ bool
 redirect_is_certain(const struct server *server, const struct call *call)
 {
 	enum slot_state state = slot_word_state(call->conditions.word);
-	if (server->group->slots == NULL || call->key.at == NULL)
+	if (!server->group->sharded || call->key.at == NULL)
 		return false;
 	return state == SLOT_UNOWNED || state == SLOT_REMOTE ||
 	       (state == SLOT_IMPORTING && !asking(call)) ||
@@ -435,7 +435,7 @@ bool
 redirect_waiting(struct server *server, const struct call *call, bool must_leave,
 		 struct resp_writer *w)
 {
-	if (server->group->slots == NULL)
+	if (!server->group->sharded)
 		return redirect_to_primary(server, call, call_flags(call), w);
 	struct conditions now = conditions_of_slot(server->group->slots, call->key.slot);
 	uint32_t word = now.word, mode = now.mode;

@@ -118,14 +118,14 @@ static enum refusal
 refusal_of_role(struct server *server, struct call *call, unsigned flags, struct resp_writer *w)
 {
 	const struct server_group *group = server->group;
-	if (group->slots != NULL && call->key.at != NULL &&
+	if (group->sharded && call->key.at != NULL &&
 	    redirect_check(server, call, w) != REDIRECT_NONE)
 		return REFUSAL_REDIRECTED;
 	uint32_t mode = call->conditions.mode;
-	if (group->slots == NULL && !server->config.replica_serve_stale_data)
+	if (!group->sharded && !server->config.replica_serve_stale_data)
 		mode |= SLOT_MODE_STALE_REFUSED;
 	bool replica = node_acts_as_replica(mode);
-	if (replica && group->slots == NULL && redirect_to_primary(server, call, flags, w))
+	if (replica && !group->sharded && redirect_to_primary(server, call, flags, w))
 		return REFUSAL_REDIRECTED;
 	if ((flags & COMMAND_WRITE) &&
 	    ((replica && server->config.replica_read_only) || node_role(mode) == ROLE_PROMOTING))
@@ -201,8 +201,8 @@ read_script_conditions(struct server *server, struct call *call)
 	bool has_script =
 		t != NULL ? t->has_script : (call->command->traits & TRAIT_RUNS_SCRIPT) != 0;
 	read_write_conditions(server->group, &call->conditions);
-	return !has_script || server->group->slots == NULL ||
-	       (call->session->flags & SESSION_PRIMARY) || redirect_copy_slots(server);
+	return !has_script || !server->group->sharded || (call->session->flags & SESSION_PRIMARY) ||
+	       redirect_copy_slots(server);
 }
 
 /*
@@ -486,8 +486,8 @@ const char *
 refusal_when_stale(struct server *server, const struct call *call)
 {
 	uint32_t mode = call->conditions.mode;
-	bool refused = server->group->slots != NULL ? (mode & SLOT_MODE_STALE_REFUSED) != 0
-						    : !server->config.replica_serve_stale_data;
+	bool refused = server->group->sharded ? (mode & SLOT_MODE_STALE_REFUSED) != 0
+					      : !server->config.replica_serve_stale_data;
 	bool stale = node_acts_as_replica(mode) && !(mode & SLOT_MODE_LINK_UP);
 	if (!stale || !refused || (call_flags(call) & COMMAND_STALE) ||
 	    (call->session->flags & SESSION_PRIMARY))

@@ -436,7 +436,7 @@ sweep_clients(struct server *server)
 		all->swept = LIST_NEXT(t, link);
 		for (uint32_t i = 0; t->polls && i < t->place_count && !is_claimed(t); i++)
 			poll_place(server, &t->places[i]);
-		answered += server->group->slots != NULL && redirect_if_moved(server, t, false);
+		answered += server->group->sharded && redirect_if_moved(server, t, false);
 	}
 	turn_spend(server, seen);
 }

@@ -5,6 +5,7 @@
 
 #include "app/db/acl/users.h"
 #include "app/db/config/config.h"
+#include "app/db/config/set_settings.h"
 #include "proto/base/assert.h"
 
 void
@@ -75,7 +76,7 @@ node_logins_accept(const struct node_logins *logins, const struct bus_login *log
 bool
 node_logins_admit_replica(const struct node_logins *logins, const struct config *config)
 {
-	struct span password = config_secret_bytes(&config->masterauth);
+	struct span password = config_primary_password(config);
 	bool names_user = password.len > 0 && config->masteruser[0] != '\0';
 	const struct acl_user *user = acl_users_find(
 		logins->users, names_user ? span_of(config->masteruser) : ACL_DEFAULT_USER);

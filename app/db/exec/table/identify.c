@@ -68,8 +68,7 @@ static ALWAYS_INLINE void
 choose_locks(const struct server *server, struct call *call, const struct call_keys *k)
 {
 	call->locks = LOCKS_SLOT;
-	if (k->next == 0 ||
-	    (server->group->slots != NULL && !(call->session->flags & SESSION_PRIMARY)))
+	if (k->next == 0 || (server->group->sharded && !(call->session->flags & SESSION_PRIMARY)))
 		return;
 	call->locks |= LOCKS_MORE_KEYS;
 	find_more_slots(server, call, k);
@@ -249,7 +248,7 @@ identify(struct server *server, struct call *call, const struct key *known)
 	} else if (has_keys) {
 		keyspace_key(server->keys, call->argv[k.first], &call->key);
 		keyspace_prefetch_table(server->keys, call->key.slot);
-		if (server->group->slots != NULL)
+		if (server->group->sharded)
 			__builtin_prefetch(&server->group->slots->words[call->key.slot]);
 	}
 	if (!call->admitted)

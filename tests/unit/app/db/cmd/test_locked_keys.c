@@ -244,6 +244,7 @@ START_TEST(a_cluster_node_uses_only_locked_slots)
 	struct slot_table *table = slot_table_format(aligned_alloc(64, size), size);
 	setup();
 	g.group.slots = table;
+	g.group.sharded = true;
 	slot_table_set_mode(table, SLOT_MODE_OK, SLOT_NODE_NONE);
 	ck_assert(slot_table_set_endpoint(table, 2, "127.0.0.2:6379"));
 	for (size_t i = 0; i < COUNT_OF(states); i++) {

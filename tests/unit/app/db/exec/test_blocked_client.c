@@ -539,6 +539,7 @@ START_TEST(who_waits_for_a_slot_that_left_is_sent_after_it)
 	uint16_t slot = key_slot((const uint8_t *)"foo", 3);
 	setup(1);
 	d->group.slots = table;
+	d->group.sharded = true;
 	slot_table_set_mode(table, SLOT_MODE_OK, 1);
 	ck_assert(slot_table_set_endpoint(table, 2, "10.0.0.9:6379"));
 	slot_table_set(table, slot, slot_word(SLOT_LOCAL, 1));
@@ -564,6 +565,7 @@ START_TEST(who_waits_for_a_slot_that_left_is_sent_after_it)
 	HEARS(&waiters[0], "-CLUSTERDOWN The cluster is down\r\n");
 	ck_assert_uint_eq(answered(0), 1);
 	d->group.slots = NULL;
+	d->group.sharded = false;
 	free(table);
 	teardown();
 }
@@ -576,6 +578,7 @@ START_TEST(a_node_that_has_handed_over_redirects_instead_of_pausing)
 	uint16_t slot = key_slot((const uint8_t *)"foo", 3);
 	setup(1);
 	d->group.slots = table;
+	d->group.sharded = true;
 	slot_table_set_mode(table, SLOT_MODE_OK, SLOT_NODE_NONE);
 	ck_assert(slot_table_set_endpoint(table, 2, "10.0.0.9:6379"));
 	slot_table_set(table, slot, slot_word(SLOT_LOCAL, 0));
@@ -592,6 +595,7 @@ START_TEST(a_node_that_has_handed_over_redirects_instead_of_pausing)
 	slot_table_set_mode(table, SLOT_MODE_OK, SLOT_NODE_NONE); /* it is elected again */
 	ck_assert_int_eq(server_pause_level(home), PAUSE_WRITES);
 	d->group.slots = NULL;
+	d->group.sharded = false;
 	free(table);
 	teardown();
 }

@@ -165,6 +165,7 @@ START_TEST(in_a_cluster_keys_of_several_slots_are_refused)
 	for (unsigned slot = 0; slot < SLOT_COUNT; slot++)
 		slot_table_set(table, (uint16_t)slot, slot_word(SLOT_LOCAL, 1));
 	group.slots = table;
+	group.sharded = true;
 	ROUTES(rows);
 	ck_assert_str_eq(say(0, "MGET foo bar"),
 			 "-CROSSSLOT Keys in request don't hash to the same slot\r\n");

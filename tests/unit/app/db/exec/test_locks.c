@@ -228,6 +228,7 @@ START_TEST(queuing_locks_a_slot_that_is_migrating)
 	struct slot_table *table = slot_table_format(aligned_alloc(64, size), size);
 	setup();
 	group.slots = table;
+	group.sharded = true;
 	slot_table_set_mode(table, SLOT_MODE_OK, SLOT_NODE_NONE);
 	ck_assert(slot_table_set_endpoint(table, 2, "127.0.0.2:6379"));
 	slot_table_set(table, slot_of("a"), slot_word(SLOT_MIGRATING, 2));

@@ -199,6 +199,7 @@ START_TEST(a_slot_that_left_takes_its_channels_along)
 	listen_to(0, CHANNEL_SHARD, "bar"); /* 5061 */
 	listen_to(0, CHANNEL_PLAIN, "foo");
 	d->group.slots = table;
+	d->group.sharded = true;
 	slot_table_set_mode(table, SLOT_MODE_OK, 1);
 	slot_table_set(table, 12182, slot_word(SLOT_MIGRATING, 2));
 	slot_table_set(table, 5061, slot_word(SLOT_LOCAL, 1));
@@ -217,6 +218,7 @@ START_TEST(a_slot_that_left_takes_its_channels_along)
 	SAY("PUBLISH foo x", ":1\r\n"); /* and the other nodes hear it */
 	ck_assert_str_eq(published, "80000000 0 foo x;");
 	d->group.slots = NULL;
+	d->group.sharded = false;
 	free(table);
 	teardown();
 }
@@ -248,6 +250,7 @@ START_TEST(at_the_end_nobody_is_told)
 	setup(2);
 	listen_to(2, CHANNEL_SHARD, "foo"); /* 12182 */
 	d->group.slots = table;
+	d->group.sharded = true;
 	slot_table_set_mode(table, SLOT_MODE_OK, 1);
 	slot_table_set(table, 12182, slot_word(SLOT_REMOTE, 2));
 	keyspace_set_exclusive(d->group.members[0]->keys, true);
@@ -255,6 +258,7 @@ START_TEST(at_the_end_nobody_is_told)
 	HEARS(2, "");
 	ck_assert_ptr_null(ears[2].session.listener);
 	d->group.slots = NULL;
+	d->group.sharded = false;
 	free(table);
 	teardown();
 }
@@ -319,6 +323,7 @@ START_TEST(all_channels_of_a_lost_slot_close_and_no_others)
 		listen_to(0, CHANNEL_SHARD, numbered("{bar}", i));                  /* 5061 */
 	}
 	d->group.slots = table;
+	d->group.sharded = true;
 	slot_table_set(table, 5061, slot_word(SLOT_LOCAL, 1));
 	for (unsigned i = 0; i < 2; i++) {
 		struct server *member = d->group.members[i];
@@ -330,6 +335,7 @@ START_TEST(all_channels_of_a_lost_slot_close_and_no_others)
 	ck_assert_uint_eq(pubsub_count(&ears[0].session, CHANNEL_SHARD), 10);
 	ck_assert_uint_eq(pubsub_count(&ears[2].session, CHANNEL_SHARD), 0);
 	d->group.slots = NULL;
+	d->group.sharded = false;
 	free(table);
 	teardown();
 }

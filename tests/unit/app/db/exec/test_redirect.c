@@ -31,6 +31,7 @@ setup(void)
 	session_fixture_line(&session_fixture, "SET {h}1 here");
 	ck_assert(slot_table_set_endpoint(table, OTHER, "10.0.0.9:6379"));
 	group.slots = table;
+	group.sharded = true;
 }
 
 static void

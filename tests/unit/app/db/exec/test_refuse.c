@@ -185,6 +185,7 @@ START_TEST(a_redirection_is_counted_with_its_reason)
 	struct slot_table *table = slot_table_format(aligned_alloc(64, size), size);
 	setup();
 	group.slots = table;
+	group.sharded = true;
 	expect("GET k", REFUSAL_REDIRECTED, "redirected", "-CLUSTERDOWN Hash slot not served");
 	ck_assert_uint_eq(t.server->refusals.redirected[REDIRECT_UNOWNED], 1);
 	ck_assert_str_eq(redirect_name(REDIRECT_UNOWNED), "unowned");
@@ -252,6 +253,7 @@ START_TEST(commands_of_the_other_mode_are_refused)
 	expect_of_handler("ASKING", REFUSAL_NO_CLUSTER_MODE, "no_cluster_mode",
 			  "-ERR This instance has cluster support disabled");
 	group.slots = table;
+	group.sharded = true;
 	expect_of_handler("REPLICAOF NO ONE", REFUSAL_CLUSTER_MODE, "cluster_mode",
 			  "-ERR REPLICAOF not allowed in cluster mode");
 	expect_of_handler("FAILOVER", REFUSAL_CLUSTER_MODE, "cluster_mode",

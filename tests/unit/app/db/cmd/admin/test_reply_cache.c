@@ -22,6 +22,7 @@ setup(void)
 	group = (struct server_group){.count = 1};
 	session_fixture_open(&session_fixture, &group, 0);
 	group.slots = table;
+	group.sharded = true;
 	group.reply_cache = &reply_cache;
 }
 
@@ -137,6 +138,7 @@ START_TEST(without_cluster_mode_nothing_is_on_the_board)
 {
 	setup();
 	group.slots = NULL;
+	group.sharded = false;
 	group.reply_cache = NULL;
 	ck_assert_str_eq(session_fixture_line(&session_fixture, "CLUSTER SLOTS"),
 			 "-ERR This instance has cluster support disabled\r\n");

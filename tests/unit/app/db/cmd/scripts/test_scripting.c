@@ -308,6 +308,7 @@ START_TEST(each_refusal_of_a_call_has_its_counter)
 	size_t size = (slot_table_size() + 63) / 64 * 64;
 	struct slot_table *table = slot_table_format(aligned_alloc(64, size), size);
 	d->group.slots = table;
+	d->group.sharded = true;
 	slot_table_set_mode(table, SLOT_MODE_OK, 0);
 	expect_refusal(d, "redis.call('get', 'a')", REFUSAL_REDIRECTED);
 	expect_refusal(d, "redis.call('cluster', 'addslots', 1)", REFUSAL_SCRIPT_UNSUPPORTED);

@@ -1,0 +1,75 @@
+/* app/db/config/set_settings.c - a set is a synchronous shard in cluster mode, so the code that
+ * runs the protocol reads the usual fields. */
+#include "app/db/config/set_settings.h"
+
+#include <string.h>
+
+#include "app/db/config/slot_metrics.h"
+
+bool
+config_is_sharded(const struct config *config)
+{
+	return config->cluster_enabled && !replica_set_exists(&config->replica_set);
+}
+
+uint64_t
+config_shard_wait_ms(const struct config *config)
+{
+	return replica_set_exists(&config->replica_set)
+		       ? config->cluster_shard_timeout_ms + SET_ELECTION_MS
+		       : config->cluster_node_timeout_ms;
+}
+
+struct span
+config_primary_password(const struct config *config)
+{
+	bool is_implied = replica_set_exists(&config->replica_set) && config->masterauth.len == 0 &&
+			  config->masteruser[0] == '\0';
+	return config_secret_bytes(is_implied ? &config->requirepass : &config->masterauth);
+}
+
+void
+config_imply_set(struct config *config)
+{
+	bool in_set = replica_set_exists(&config->replica_set);
+	if (!config_is_given(config, "cluster-enabled"))
+		config->cluster_enabled = in_set;
+	if (!config_is_given(config, "sync-replication"))
+		config->sync_replication = in_set;
+	if (!config_is_given(config, "cluster-shard-timeout"))
+		config->cluster_shard_timeout_ms = in_set ? SET_SHARD_TIMEOUT_MS : 0;
+}
+
+const char *
+config_refuse_set(const struct config *config)
+{
+	if (!replica_set_exists(&config->replica_set))
+		return NULL;
+	if (!config->cluster_enabled)
+		return "replica-set runs the cluster protocol: remove cluster-enabled no";
+	if (!config->sync_replication)
+		return "replica-set replicates synchronously: remove sync-replication no";
+	if (config->cluster_shard_timeout_ms == 0)
+		return "replica-set needs a shard timeout: remove cluster-shard-timeout 0";
+	if (config->replicaof_port != 0)
+		return "replica-set elects its primary: remove replicaof";
+	if (!config->replica_read_only)
+		return "replica-set would lose what is written to a replica: remove "
+		       "replica-read-only no";
+	if (config->lcore_port != 0)
+		return "replica-set shows no slots to clients: remove lcore-ports";
+	if (slot_metrics_of(config->cluster_slot_stats) != 0)
+		return "replica-set shows no slots to clients: remove cluster-slot-stats-enabled";
+	if (config->cluster_databases != 1)
+		return "replica-set has the databases of a standalone node: use databases instead "
+		       "of cluster-databases";
+	return NULL;
+}
+
+const char *
+config_refuse_set_change(const struct config *before, const struct config *after)
+{
+	if (strcmp(before->replica_set.name, after->replica_set.name) != 0)
+		return "only the addresses of replica-set can change while the node runs";
+	return config_refuse_set(after);
+}

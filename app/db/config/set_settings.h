@@ -1,0 +1,20 @@
+/* app/db/config/set_settings.h - what replica-set means for the other directives. */
+#pragma once
+#include "app/db/config/config.h"
+
+#define SET_SHARD_TIMEOUT_MS 1000u /* the default of cluster-shard-timeout in a set */
+#define SET_ELECTION_MS      200u  /* clients wait for that timeout, and this much longer */
+
+/* Returns whether clients see slots: in cluster mode, unless the node is in a set. */
+bool config_is_sharded(const struct config *config);
+/* Returns how long a client waits for a synchronous shard that does not serve. */
+uint64_t config_shard_wait_ms(const struct config *config);
+/* Returns the password for other nodes: masterauth, or in a set without it, requirepass. */
+struct span config_primary_password(const struct config *config);
+
+/* Sets the directives whose defaults depend on replica-set, unless they are given. */
+void config_imply_set(struct config *config);
+/* Returns NULL, or the setting that contradicts replica-set, with a remedy. */
+const char *config_refuse_set(const struct config *config);
+/* Does the same for CONFIG SET, which may change only the addresses of a set. */
+const char *config_refuse_set_change(const struct config *before, const struct config *after);
