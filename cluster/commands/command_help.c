@@ -36,6 +36,8 @@ static const char *const lines[] = {
 	"    This text.",
 	"INFO",
 	"    Show the state and counters of the cluster.",
+	"INIT",
+	"    Found the replica set, with this node as its primary.",
 	"KEYSLOT <key>",
 	"    Show the hash slot of the key.",
 	"LINKS",

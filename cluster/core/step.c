@@ -518,7 +518,7 @@ cluster_count_malformed(struct cluster *c, uint16_t type)
 static void
 on_loaded(struct cluster *c, struct effects *out)
 {
-	uint32_t slots = slots_on_load(c, out);
+	uint32_t slots = c->config.is_replica_set ? 0 : slots_on_load(c, out);
 	c->restart.has_counted_keys = true;
 	if (slots > 0)
 		emit_trace(c, out, TRACE_SLOTS_LOADED, 0, slots);

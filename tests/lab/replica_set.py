@@ -62,9 +62,12 @@ class ReplicaSet(Cluster):
         member = ["--replica-set", *self.line(who)] if isinstance(who, int) else []
         return ["--dir", self.home(who), *member]
 
+    def kill_together(self, *nodes: Who) -> None:
+        SyncShard(self, MEMBERS).kill(*nodes)
+
     def lose_folder(self, *nodes: Who) -> None:
         """Kills the nodes at the same moment, and removes their files."""
-        SyncShard(self, MEMBERS).kill(*nodes)
+        self.kill_together(*nodes)
         for who in nodes:
             shutil.rmtree(self.home(who))
 
@@ -73,6 +76,7 @@ class ReplicaSet(Cluster):
         return fields(self.text(who, "INFO", "replication"))
 
     def found(self, at: int = 1, members: Sequence[int] = MEMBERS) -> list[int]:
+        wait_until(lambda: self.state(at).get("sync_waits_for") == "init", "all nodes have started", WAIT_S)
         self.ask(at, "CLUSTER", "INIT")
         return self.settle(*members)
 

@@ -387,6 +387,7 @@ repl_begin_turn(struct repl_lcore *l, uint64_t now_us)
 bool
 repl_turn(struct repl_lcore *l)
 {
+	set_member_turn(l);
 	bool busy = replica_turn(l);
 	return sync_turn(l) || busy;
 }
@@ -403,6 +404,8 @@ repl_next_at(const struct repl_lcore *l)
 		at = l->watch_at_us + BACKLOG_POLL_US;
 	if (sync_repl_next_at(l) < at)
 		at = sync_repl_next_at(l);
+	if (set_member_next_at(l) < at)
+		at = set_member_next_at(l);
 	if (failover_next_at(l) < at)
 		at = failover_next_at(l);
 	if (l->replicas != NULL && l->watch_at_us < at)
@@ -421,4 +424,5 @@ void
 repl_stop(struct repl_lcore *l)
 {
 	sync_stop(l);
+	set_member_stop(l);
 }

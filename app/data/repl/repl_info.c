@@ -99,6 +99,7 @@ info_reasons(const struct repl_lcore *l, struct text *out)
 	INFO_ADD(out, fields);
 	retention_info(repl, out);
 	sync_repl_info(l, out);
+	set_member_info(l, out);
 	for (unsigned i = PSYNC_ANEW; i < PSYNC_ANSWER_COUNT; i++)
 		text_add(out, "sync_full_%s:%u\r\n", psyncs[i], atomic_load(&repl->psyncs[i]));
 	for (unsigned i = SYNC_END_NONE + 1; i < SYNC_END_COUNT; i++)

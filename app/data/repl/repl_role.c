@@ -194,6 +194,8 @@ repl_role_is_pending(const struct repl *repl)
 enum repl_role
 repl_role_shown(const struct repl *repl)
 {
+	if (group_is_new_member(repl->group)) /* nobody must take it for an empty primary */
+		return REPL_REPLICA;
 	if (!repl_role_is_pending(repl))
 		return repl->role;
 	return node_acts_as_replica(group_mode(repl->group)) ? REPL_REPLICA : REPL_PRIMARY;
@@ -242,7 +244,8 @@ set_role(struct repl_lcore *l, const struct role_change *change, bool other_shar
 		repl_begin_history(l);
 	repl->restored = false;
 	bool follows = repl->role == REPL_REPLICA;
-	repl_change_mode(repl, follows ? SLOT_MODE_FOLLOWS : 0, follows ? 0 : SLOT_MODE_FOLLOWS);
+	repl_change_mode(repl, follows ? SLOT_MODE_FOLLOWS : 0,
+			 follows ? 0 : SLOT_MODE_FOLLOWS | SLOT_MODE_SETTLED);
 	repl_feed_everywhere(l, !follows && (repl->backlog || aof_needs_stream(repl->persist)));
 	sync_repl_change_role(l, other_shard);
 	if (repl->role == REPL_PRIMARY)

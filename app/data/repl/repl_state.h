@@ -16,6 +16,7 @@
 #include "app/data/repl/primary/retention.h"
 #include "app/data/repl/primary/shutdown_wait.h"
 #include "app/data/repl/replica/stream_refusal.h"
+#include "app/data/repl/set/member.h"
 #include "app/data/repl/stream_cluster.h"
 #include "app/data/repl/synchronous/sync_repl.h"
 #include "app/data/stream/repl_facts.h"
@@ -72,6 +73,7 @@ struct repl {
 	struct moving_slots moving;
 	struct failover failover;
 	struct sync_repl sync_repl;
+	struct set_member set;
 	const struct clock *clock; /* in cluster mode */
 	const struct peers *peers; /* likewise */
 	struct shutdown_wait shutdown_wait;

@@ -10,7 +10,7 @@ void cmd_restore(struct server *server, struct call *call, struct resp_writer *w
 uint64_t hash_fields_due(void *server, const struct key *key, struct entry *entry, uint64_t now_ms);
 /* command_set.route_cluster and cluster_need */
 void cluster_choose_route(const struct server *server, struct call *call);
-enum cluster_need cluster_need_of(const struct call *call);
+enum cluster_need cluster_need_of(const struct server *server, const struct call *call);
 /*
  * Parses a cursor as Redis does: a plain integer must not be negative, and any other text follows
  * the rules of strtoull(). It returns false without a reply.

@@ -280,7 +280,8 @@ refuse_exec(struct server *server, struct call *call, struct resp_writer *w)
 	if (refusal == REFUSAL_NONE)
 		return false;
 	struct span bytes = {text, (size_t)(own.at - text)};
-	if (refusal == REFUSAL_REDIRECTED || refusal == REFUSAL_NO_SYNC_REPLICAS)
+	if (refusal == REFUSAL_REDIRECTED || refusal == REFUSAL_SENT_AWAY ||
+	    refusal == REFUSAL_NO_SYNC_REPLICAS)
 		transaction_redirected(server, call, bytes, own.error, w);
 	else
 		transaction_aborted(server, call, bytes, w);

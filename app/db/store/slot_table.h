@@ -49,11 +49,13 @@ enum slot_mode {
 	SLOT_MODE_STEPS_DOWN = 128,
 	/* A winner is saving its role. The words still name its former primary, which is FAIL. */
 	SLOT_MODE_FORMER_FAILED = 256,
-	SLOT_MODE_NO_COPY = 512, /* replica: it lacks the keys of its shard (dataset_is_whole()) */
+	SLOT_MODE_NO_COPY = 512,  /* replica: it lacks the keys of its shard (dataset_is_whole()) */
+	SLOT_MODE_SETTLED = 1024, /* replica in a set: it has caught up since it began to follow */
 };
 /* The bits that data lcore 1 writes. The control lcore writes the others. */
 #define SLOT_MODE_OF_REPLICATION                                                                   \
-	(SLOT_MODE_LINK_UP | SLOT_MODE_LOADING | SLOT_MODE_FOLLOWS | SLOT_MODE_NO_COPY)
+	(SLOT_MODE_LINK_UP | SLOT_MODE_LOADING | SLOT_MODE_FOLLOWS | SLOT_MODE_NO_COPY |           \
+	 SLOT_MODE_SETTLED)
 
 struct slot_endpoint {
 	_Atomic uint64_t version; /* odd: being written */

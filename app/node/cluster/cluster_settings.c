@@ -72,6 +72,7 @@ cluster_settings(const struct cluster_node_options *of, struct cluster_config *o
 		.failback_ms = config->cluster_failback_s * UINT64_C(1000),
 		.sync_replication = config->sync_replication,
 		.sync_census = config->sync_census,
+		.is_replica_set = replica_set_exists(&config->replica_set),
 		.restart_handover =
 			config->cluster_restart_handover && !atomic_load(&of->facts->files_edited),
 		.fast_suspicion = config->cluster_fast_suspicion,

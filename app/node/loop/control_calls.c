@@ -11,6 +11,7 @@
 #include "app/data/repl/repl_aof.h"
 #include "app/data/repl/stream_cluster.h"
 #include "app/db/exec/clients/transaction.h"
+#include "app/db/exec/handler.h"
 #include "app/db/exec/pubsub/pubsub.h"
 #include "app/node/cluster/cluster_node.h"
 #include "app/node/loop/data.h"
@@ -368,7 +369,12 @@ has_more(const struct control_call *control_call)
 	       control_call->done + 1 < control_call->waiter->count;
 }
 
-enum progress { PROGRESS_DONE, PROGRESS_NEEDS_COUNTS, PROGRESS_NEEDS_REPLICAS };
+enum progress {
+	PROGRESS_DONE,
+	PROGRESS_NEEDS_COUNTS,
+	PROGRESS_NEEDS_SURVEY,
+	PROGRESS_NEEDS_REPLICAS
+};
 
 /* Returns whether the call is a SETSLOT that has to go to the replicas first (rule
  * "SETSLOT goes to replicas first"). */
@@ -402,11 +408,24 @@ send_setslot(struct control_calls *o, struct setslot_wait *wait, const struct ca
 }
 
 static enum progress
+run_init(struct control_calls *o, struct control_call *control_call, struct resp_writer *w)
+{
+	const struct span argv[] = {SPAN("CLUSTER"), SPAN("SAVECONFIG")};
+	enum set_init outcome = set_join_init(&o->join, w);
+	if (outcome == SET_INIT_DONE)
+		control_call->after = cluster_node_command(
+			o->cluster, &(struct cluster_call){.argv = argv, .argc = RTE_DIM(argv)}, w);
+	return outcome == SET_INIT_WAITS ? PROGRESS_NEEDS_SURVEY : PROGRESS_DONE;
+}
+
+static enum progress
 run_command(struct control_calls *o, struct control_call *control_call, const struct call *call,
 	    struct resp_writer *w, uint64_t now_us)
 {
 	if (o->migration != NULL && migration_refuses(o->migration, call->argv, call->argc, w))
 		return PROGRESS_DONE;
+	if (o->join.repl != NULL && span_is(call->argv[1], "init"))
+		return run_init(o, control_call, w);
 	bool checks = replicates_first(o, control_call, call, now_us);
 	enum setslot_stage stage = checks ? SETSLOT_CHECK : control_call->setslot.stage;
 	if (needs_counts(o, call, checks || stage == SETSLOT_TIMED_OUT))
@@ -475,7 +494,7 @@ run_waiting(struct control_calls *o, uint64_t now_us)
 	struct control_call *control_call;
 	while (!o->counting && (control_call = STAILQ_FIRST(&o->waiting)) != NULL) {
 		enum progress progress = run_order(o, control_call, now_us);
-		if (progress == PROGRESS_NEEDS_COUNTS)
+		if (progress == PROGRESS_NEEDS_COUNTS || progress == PROGRESS_NEEDS_SURVEY)
 			return;
 		struct control_call_list *to =
 			progress == PROGRESS_DONE ? &o->settling : &o->replicating;
@@ -704,6 +723,7 @@ control_calls_turn(struct control_calls *control_calls, uint64_t now_us)
 		control_calls->load_ended = false;
 		control_calls->load_counts = true;
 	}
+	set_join_turn(&control_calls->join, now_us);
 	resume_replicated(control_calls, now_us);
 	run_waiting(control_calls, now_us);
 	reply_settled(control_calls);

@@ -7,6 +7,7 @@
  *
  * - Remote calls run in the order they came, one command at a time; one that needs to know how
  *   many keys a slot holds waits for the data lcores' counts, and those behind it wait with it.
+ *   So does CLUSTER INIT for its survey.
  * - Rule "Reply after the save". A reply leaves when the state that it tells of is on disk; that of
  *   SETSLOT waits for it only if this node gets the slot. That of a new role or primary also waits
  *   until the data lcores have it. With sync-replication FORGET waits for the member's replacement,
@@ -32,6 +33,7 @@
 
 #include "app/db/store/allocator.h"
 #include "app/node/cluster/cluster_node.h"
+#include "app/node/loop/set_join.h"
 #include "app/node/requests/waiter.h"
 #include "app/sys/threads/ipc/mail.h"
 #include "app/sys/threads/ipc/messages.h"
@@ -86,6 +88,7 @@ struct control_calls {
 	struct repl_facts *facts;
 	const struct repl *repl; /* offsets */
 	const struct slot_migration *migration;
+	struct set_join join;
 	struct mailboxes *mailboxes;
 	struct data_lcore *const *data;
 	unsigned data_count;

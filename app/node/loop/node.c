@@ -578,6 +578,10 @@ create_cluster(struct local_node *node, char error[NODE_ERROR_MAX])
 	node->control_calls.repl = node->repl;
 	node->repl->clock = &node->clock;
 	node->repl->peers = options.peers;
+	node->repl->set.bus_port = options.bus_port;
+	if (group_is_replica_set(&node->group))
+		node->control_calls.join = (struct set_join){
+			.cluster = node->cluster, .repl = node->repl, .config = node->config};
 	sync_repl_init(&node->data[0]->repl);
 	for (unsigned i = 0; i < node->data_count; i++) {
 		node->data[i]->cluster = node->cluster;

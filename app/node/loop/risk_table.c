@@ -6,6 +6,7 @@
 #include <string.h>
 #include <unistd.h>
 
+#include "app/db/config/set_settings.h"
 #include "app/db/exec/admit/refusal.h"
 #include "app/db/exec/node_role.h"
 #include "app/db/exec/text.h"
@@ -289,7 +290,7 @@ own_login_refused(const struct risk_input *in, struct text *detail)
 	node_logins_lock(logins);
 	bool is_admitted = node_logins_admit_replica(logins, config);
 	node_logins_unlock(logins);
-	if (config->masterauth.len == 0)
+	if (config_primary_password(config).len == 0)
 		text_add(detail, "masterauth is not set");
 	return !is_admitted;
 }

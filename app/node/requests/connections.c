@@ -313,6 +313,25 @@ serve_end_inside_script(struct serve *serve, uint64_t now_us)
 	}
 }
 
+/* See app/data/repl/set/member.h. A parked client is told that its command has not run, or is left
+ * to a later sweep. */
+static bool
+is_dismissed(const struct serve *serve, const struct client *client)
+{
+	const struct session *session = &client->session;
+	return session->created_ms < serve->dismissed_ms && client->end == CLIENT_OPEN &&
+	       !client->is_parked && !is_link(client) && !session_is_local(session) &&
+	       session->wait != WAIT_SHUTDOWN;
+}
+
+/* Unlike after CLIENT KILL, the client gets the replies that it has earned. */
+static void
+dismiss(struct serve *serve, struct client *client)
+{
+	client->session.flags |= SESSION_CLOSE_AFTER_REPLY;
+	serve_mark_end(serve, client, CLIENT_END_KILLED);
+}
+
 /* Returns whether the client ends. */
 static bool
 check_client(struct serve *serve, struct session *session, uint64_t now_us)
@@ -323,6 +342,8 @@ check_client(struct serve *serve, struct session *session, uint64_t now_us)
 		session->flags |= SESSION_CLOSE_NOW;
 	if (session->flags & SESSION_CLOSE_NOW)
 		serve_mark_end(serve, client, CLIENT_END_KILLED);
+	else if (is_dismissed(serve, client))
+		dismiss(serve, client);
 	else if (session->output_buffered > 0 && !is_link(client) && !client->beyond_limit &&
 		 client_exceeds_limits(client, now_us))
 		serve_mark_end(serve, client, CLIENT_END_OUTPUT);
@@ -358,6 +379,9 @@ serve_check_limits(struct serve *serve, uint64_t now_us)
 		serve->limits_at_us = now_us + (is_soft ? SOFT_LIMITS_US : LIMITS_US);
 		serve->sweep_is_due = true;
 	}
+	uint64_t dismissed_ms = atomic_load(&serve->of.repl->node->set.dismissed_ms);
+	serve->sweep_is_due |= serve->dismissed_ms != dismissed_ms;
+	serve->dismissed_ms = dismissed_ms;
 	bool sweeps = serve->sweep_is_due || sweep_is_under_way(server, SWEEP_CLOSING);
 	return (sweeps && sweep_some(serve, now_us)) || evicted > 0;
 }

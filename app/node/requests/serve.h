@@ -128,12 +128,13 @@ struct serve_options {
 
 struct serve {
 	struct serve_options of;
-	bool time_is_old;   /* a script has received frames since the turn read the clock */
-	bool defers_disk;   /* a later turn wakes the writer of the append-only file */
-	bool draining;      /* shutting down: no new clients, no more commands */
-	bool inside_script; /* clients are being served in the middle of a script (busy.c) */
-	bool has_backlog;   /* the last turn had no time for all parked clients */
-	bool sweep_is_due;  /* some session has to be closed; serve_settle() looks for it */
+	bool time_is_old;      /* a script has received frames since the turn read the clock */
+	bool defers_disk;      /* a later turn wakes the writer of the append-only file */
+	bool draining;         /* shutting down: no new clients, no more commands */
+	bool inside_script;    /* clients are being served in the middle of a script (busy.c) */
+	bool has_backlog;      /* the last turn had no time for all parked clients */
+	bool sweep_is_due;     /* some session has to be closed; serve_settle() looks for it */
+	uint64_t dismissed_ms; /* set_member.dismissed_ms, as this lcore has seen it */
 	uint32_t count, source_count, args_used;
 	struct call calls[CALL_GROUP_MAX];
 	struct client *owners[CALL_GROUP_MAX];

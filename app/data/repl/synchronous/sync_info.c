@@ -74,6 +74,13 @@ arbiter_is_apart(const struct repl *repl)
 	       orders->wanted.number == roster->tiebreak.number;
 }
 
+static const char *
+waits_for(const struct repl *repl)
+{
+	return group_is_new_member(repl->group) ? set_wait_name(atomic_load(&repl->set.wait))
+						: sync_wait_name(repl->sync_repl.orders.wait);
+}
+
 #define IDS_TEXT_MAX ((size_t)SYNC_SET_MAX * (NODE_ID_LEN + 1))
 
 static const char *
@@ -120,7 +127,7 @@ sync_repl_info(const struct repl_lcore *l, struct text *out)
 			    leading ? (committed < end ? committed : end) : 0),
 		INFO_SIGNED("sync_lease_ms", lease_ms),
 		INFO_TEXT("sync_refusal", sync_refusal_name(s->refusal)),
-		INFO_TEXT("sync_waits_for", sync_wait_name(s->orders.wait)),
+		INFO_TEXT("sync_waits_for", waits_for(repl)),
 		INFO_NUMBER("sync_psync_refused_not_whole", refused[SYNC_REPL_NOT_WHOLE]),
 		INFO_NUMBER("sync_psync_refused_outsider", refused[SYNC_REPL_OUTSIDER]),
 	};

@@ -17,6 +17,8 @@
 #include "proto/base/crc16.h"
 #include "proto/base/number.h"
 
+#define ERROR_NO_CLUSTER "ERR This instance has cluster support disabled"
+
 enum about { ABOUT_KEYSLOT, ABOUT_COUNT_KEYS, ABOUT_GET_KEYS, ABOUT_FLUSH, ABOUT_COUNT };
 
 static const char *const about_keys[ABOUT_COUNT] = {
@@ -36,16 +38,57 @@ about_of(const struct call *call)
 	return about;
 }
 
+#define IS_ONE_OF(call, names) is_one_of(call, names, sizeof(names) / sizeof((names)[0]))
+
+static bool
+is_one_of(const struct call *call, const char *const *subcommands, size_t count)
+{
+	for (size_t i = 0; call->argc > 1 && i < count; i++)
+		if (span_is(call->argv[1], subcommands[i]))
+			return true;
+	return false;
+}
+
+/*
+ * Returns the error for a subcommand that the node's mode does not have, or NULL. A replica set has
+ * none that could add a shard or a stranger. It shows its nodes only to a client that has sent
+ * CLIENT CAPA cluster, because StackExchange.Redis takes a server that does for a cluster.
+ */
+static const char *
+refusal_of_mode(const struct server *server, const struct call *call)
+{
+	static const char *const init[] = {"init"};
+	static const char *const kept[] = {"count-failure-reports",
+					   "failover",
+					   "forget",
+					   "help",
+					   "info",
+					   "init",
+					   "links",
+					   "myid",
+					   "myshardid",
+					   "saveconfig"};
+	static const char *const views[] = {"nodes", "replicas", "shards", "slaves", "slots"};
+	if (call->command->scope != SCOPE_CLUSTER) /* DEBUG */
+		return NULL;
+	if (server->group->sharded)
+		return IS_ONE_OF(call, init) ? "ERR CLUSTER INIT needs the directive replica-set"
+					     : NULL;
+	if (server->group->slots == NULL)
+		return ERROR_NO_CLUSTER;
+	if (IS_ONE_OF(call, views))
+		return session_origin(call->session)->knows_cluster ? NULL : ERROR_NO_CLUSTER;
+	return IS_ONE_OF(call, kept) ? NULL
+				     : ERROR_NO_CLUSTER ": a replica set manages its own members";
+}
+
 /* Returns whether the subcommand belongs to atomic slot migration. */
 static bool
 moves_slots(const struct call *call)
 {
 	static const char *const names[] = {"cancelslotmigrations", "getslotmigrations",
 					    "migrateslots", "migration", "syncslots"};
-	for (size_t i = 0; call->argc > 1 && i < sizeof(names) / sizeof(names[0]); i++)
-		if (span_is(call->argv[1], names[i]))
-			return true;
-	return false;
+	return IS_ONE_OF(call, names);
 }
 
 static bool
@@ -61,7 +104,7 @@ needs_barrier(const struct call *call)
 }
 
 enum cluster_need
-cluster_need_of(const struct call *call)
+cluster_need_of(const struct server *server, const struct call *call)
 {
 	static const char *const reads[] = {"count-failure-reports",
 					    "help",
@@ -74,12 +117,10 @@ cluster_need_of(const struct call *call)
 					    "shards",
 					    "slaves",
 					    "slots"};
-	if (about_of(call) != ABOUT_COUNT || needs_barrier(call))
+	if (about_of(call) != ABOUT_COUNT || needs_barrier(call) ||
+	    refusal_of_mode(server, call) != NULL)
 		return CLUSTER_USES_KEYS;
-	for (size_t i = 0; i < sizeof(reads) / sizeof(reads[0]); i++)
-		if (span_is(call->argv[1], reads[i]))
-			return CLUSTER_READS_VIEW;
-	return CLUSTER_CHANGES_VIEW;
+	return IS_ONE_OF(call, reads) ? CLUSTER_READS_VIEW : CLUSTER_CHANGES_VIEW;
 }
 
 static bool
@@ -108,7 +149,7 @@ cluster_choose_route(const struct server *server, struct call *call)
 	int64_t slot;
 	enum about about = call->argc > 1 ? about_of(call) : ABOUT_COUNT;
 	call->route = ROUTE_HERE;
-	if (server->group->slots == NULL ||
+	if (refusal_of_mode(server, call) != NULL ||
 	    reply_cache_has(server->group->reply_cache, cached_kind(call)))
 		return;
 	if (about == ABOUT_COUNT) {
@@ -210,10 +251,11 @@ cmd_cluster(struct server *server, struct call *call, struct resp_writer *w)
 	bool is_fresh = reply_cache_has(server->group->reply_cache, cached_kind(call));
 	struct cached_reply *cached =
 		reply_cache_get(server->group->reply_cache, cached_kind(call));
-	if (server->group->slots == NULL)
-		resp_error(refuse_in_handler(server, REFUSAL_NO_CLUSTER_MODE, w),
-			   "ERR This instance has cluster support disabled");
-	else if (call_is_inside(call) && cluster_need_of(call) == CLUSTER_READS_VIEW && !is_fresh)
+	const char *refusal = refusal_of_mode(server, call);
+	if (refusal != NULL)
+		resp_error(refuse_in_handler(server, REFUSAL_NO_CLUSTER_MODE, w), refusal);
+	else if (call_is_inside(call) && cluster_need_of(server, call) == CLUSTER_READS_VIEW &&
+		 !is_fresh)
 		server->hooks.lcore.ask_control(server->hooks.lcore.owner, call, w);
 	else if (cached != NULL)
 		cached_reply_write(cached, w);
@@ -229,8 +271,7 @@ static void
 cmd_trimslots(struct server *server, struct call *call, struct resp_writer *w)
 {
 	if (!server->group->sharded || server->hooks.migration.migrate_slots == NULL)
-		resp_error(refuse_in_handler(server, REFUSAL_NO_CLUSTER_MODE, w),
-			   "ERR This instance has cluster support disabled");
+		resp_error(refuse_in_handler(server, REFUSAL_NO_CLUSTER_MODE, w), ERROR_NO_CLUSTER);
 	else
 		server->hooks.migration.migrate_slots(server->hooks.migration.owner, call, w);
 }
@@ -241,8 +282,7 @@ static void
 cmd_asking(struct server *server, struct call *call, struct resp_writer *w)
 {
 	if (!server->group->sharded) {
-		resp_error(refuse_in_handler(server, REFUSAL_NO_CLUSTER_MODE, w),
-			   "ERR This instance has cluster support disabled");
+		resp_error(refuse_in_handler(server, REFUSAL_NO_CLUSTER_MODE, w), ERROR_NO_CLUSTER);
 		return;
 	}
 	call->session->flags |= SESSION_ASKING;
@@ -314,6 +354,9 @@ static const struct subcommand cluster_rows[] = {
 	HELP_OF("cluster", "@slow"),
 	{"cluster|info", NULL, 2, LOADING | STALE, .tips = "nondeterministic_output",
 	 SUB_ABOUT("3.0.0", "@slow", "Reports the state and counters of the cluster")},
+	{"cluster|init", NULL, 2, ADMIN | NO_ASYNC_LOADING | STALE,
+	 SUB_ABOUT("9.1.0", "@admin @slow @dangerous",
+		   "Founds a replica set, with this node as its primary")},
 	{"cluster|keyslot", NULL, 3, STALE, SYNTAX("key/string"),
 	 SUB_ABOUT("3.0.0", "@slow", "Returns the slot of a key")},
 	{"cluster|links", NULL, 2, STALE, .tips = "nondeterministic_output",

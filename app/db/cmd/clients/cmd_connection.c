@@ -8,6 +8,7 @@
 #include "app/db/cmd/command.h"
 #include "app/db/cmd/session_text.h"
 #include "app/db/cmd/version.h"
+#include "app/db/exec/admit/set_gate.h"
 #include "app/db/exec/clients/transaction.h"
 #include "app/db/exec/clients/users.h"
 #include "app/db/exec/node_role.h"
@@ -151,7 +152,9 @@ reply_hello(struct server *server, struct session *session, struct resp_writer *
 	resp_bulk_text(w, "mode");
 	resp_bulk_text(w, server->group->sharded ? "cluster" : "standalone");
 	resp_bulk_text(w, "role");
-	resp_bulk_text(w, node_acts_as_replica(group_mode(server->group)) ? "replica" : "master");
+	bool is_replica = node_acts_as_replica(group_mode(server->group)) ||
+			  group_is_new_member(server->group);
+	resp_bulk_text(w, is_replica ? "replica" : "master");
 	resp_bulk_text(w, "modules");
 	resp_array(w, 0);
 	if (*zone != '\0') {
@@ -547,8 +550,10 @@ static void
 client_capa(struct server *server, struct call *call, struct resp_writer *w)
 {
 	(void)server;
-	for (uint32_t i = 2; i < call->argc; i++)
+	for (uint32_t i = 2; i < call->argc; i++) {
 		call->session->follows_redirects |= span_is(call->argv[i], "redirect");
+		call->session->knows_cluster |= span_is(call->argv[i], "cluster");
+	}
 	resp_simple(w, "OK");
 }
 

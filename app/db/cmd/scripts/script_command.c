@@ -70,7 +70,8 @@ refusal_of_words(struct scripting *s, const struct call *call, unsigned flags)
 		return refuse_in_script(s->server, REFUSAL_NO_PERMISSION,
 					access_deny_in_script(s->server, call, client, s->denial));
 	if (call->route == ROUTE_REWRITE ||
-	    (call->route == ROUTE_CONTROL && cluster_need_of(call) != CLUSTER_READS_VIEW))
+	    (call->route == ROUTE_CONTROL &&
+	     cluster_need_of(s->server, call) != CLUSTER_READS_VIEW))
 		return refuse_in_script(s->server, REFUSAL_SCRIPT_UNSUPPORTED,
 					"ERR This Redis command is not supported inside a script");
 	return NULL;

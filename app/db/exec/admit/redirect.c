@@ -3,6 +3,7 @@
  * owner. */
 #include "app/db/exec/admit/redirect.h"
 
+#include "app/db/exec/admit/set_gate.h"
 #include "app/db/exec/clients/transaction.h"
 #include "app/db/exec/node_role.h"
 #include "app/db/exec/server_internal.h"
@@ -39,6 +40,8 @@ redirect_read_conditions(const struct server *server, struct call *call)
 	const struct slot_table *t = server->group->slots;
 	if (t == NULL)
 		call->conditions.mode = group_mode(server->group);
+	else if (!server->group->sharded)
+		call->conditions = conditions_of_slot(t, SET_SLOT);
 	else
 		call->conditions =
 			conditions_of_slot(t, call->key.at != NULL ? call->key.slot : SLOT_COUNT);
@@ -405,6 +408,8 @@ bool
 redirect_is_certain(const struct server *server, const struct call *call)
 {
 	enum slot_state state = slot_word_state(call->conditions.word);
+	if (group_is_replica_set(server->group))
+		return !set_may_serve_soon(call);
 	if (!server->group->sharded || call->key.at == NULL)
 		return false;
 	return state == SLOT_UNOWNED || state == SLOT_REMOTE ||
@@ -431,10 +436,22 @@ redirect_write(struct server *server, const struct call *call, uint16_t slot, st
 	write_error(server, &write, redirect, slot_word(SLOT_REMOTE, c->primary), w);
 }
 
+/* In a replica set this is called only when the node begins to follow another primary. */
+static bool
+send_waiting_away(const struct server *server, const struct call *call, struct resp_writer *w)
+{
+	struct call now = {.session = call->session};
+	redirect_read_conditions(server, &now);
+	set_send_away(&now, w);
+	return true;
+}
+
 bool
 redirect_waiting(struct server *server, const struct call *call, bool must_leave,
 		 struct resp_writer *w)
 {
+	if (group_is_replica_set(server->group))
+		return send_waiting_away(server, call, w);
 	if (!server->group->sharded)
 		return redirect_to_primary(server, call, call_flags(call), w);
 	struct conditions now = conditions_of_slot(server->group->slots, call->key.slot);

@@ -17,6 +17,7 @@ enum refusal {
 	REFUSAL_NO_PERMISSION,  /* the user lacks the right to the command, a key or a channel */
 	REFUSAL_IN_TRANSACTION, /* the command is not allowed after MULTI */
 	REFUSAL_REDIRECTED,     /* enum redirect has the reason, and counts it */
+	REFUSAL_SENT_AWAY,      /* a member of a replica set does not serve (set_gate.h) */
 	REFUSAL_READ_ONLY,      /* a write on a replica */
 	REFUSAL_STALE,          /* replica-serve-stale-data no, and the link is down */
 	REFUSAL_LOADING,

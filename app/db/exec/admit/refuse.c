@@ -8,6 +8,7 @@
 
 #include "app/db/exec/admit/access.h"
 #include "app/db/exec/admit/redirect.h"
+#include "app/db/exec/admit/set_gate.h"
 #include "app/db/exec/admit/sync_wait.h"
 #include "app/db/exec/clients/transaction.h"
 #include "app/db/exec/memory.h"
@@ -38,6 +39,7 @@ static const struct {
 	[REFUSAL_IN_TRANSACTION] = {"in_transaction",
 		"ERR Command not allowed inside a transaction"},
 	[REFUSAL_REDIRECTED] = {"redirected", NULL},
+	[REFUSAL_SENT_AWAY] = {"sent_away", NULL},
 	[REFUSAL_READ_ONLY] = {"read_only",
 		"READONLY You can't write against a read only replica."},
 	[REFUSAL_STALE] = {"stale",
@@ -121,6 +123,8 @@ refusal_of_role(struct server *server, struct call *call, unsigned flags, struct
 	if (group->sharded && call->key.at != NULL &&
 	    redirect_check(server, call, w) != REDIRECT_NONE)
 		return REFUSAL_REDIRECTED;
+	if (group_is_replica_set(group) && set_role_stops(call))
+		return REFUSAL_SENT_AWAY;
 	uint32_t mode = call->conditions.mode;
 	if (!group->sharded && !server->config.replica_serve_stale_data)
 		mode |= SLOT_MODE_STALE_REFUSED;
@@ -153,6 +157,8 @@ refusal_when_closed(const struct server *server, const struct call *call, unsign
 	uint32_t closed = call->conditions.closed;
 	if (call->session->flags & SESSION_PRIMARY) /* or the file that is being loaded */
 		return REFUSAL_NONE;
+	if (group_is_replica_set(server->group) && set_shard_stops(call))
+		return REFUSAL_SENT_AWAY;
 	if ((closed & GROUP_LOADING) && !(flags & COMMAND_LOADING))
 		return REFUSAL_LOADING;
 	if ((closed & GROUP_UNDECIDED) && needs_decision(call, flags))
@@ -430,6 +436,8 @@ reply_refusal(struct server *server, struct call *call, enum refusal refusal, st
 		reply_wrong_arity(w, call_name(call));
 	else if (refusal == REFUSAL_NO_PERMISSION)
 		access_deny(server, call, w);
+	else if (refusal == REFUSAL_SENT_AWAY)
+		set_send_away(call, w);
 	else if (refusal == REFUSAL_BUSY)
 		resp_error(w, server->commands.scripts.busy_error(server->group));
 	else if (refusal == REFUSAL_SUBSCRIBED)

@@ -1,6 +1,7 @@
 /* app/db/exec/admit/sync_wait.c - which calls wait for their shard, and for how long. */
 #include "app/db/exec/admit/sync_wait.h"
 
+#include "app/db/config/set_settings.h"
 #include "app/db/exec/admit/redirect.h"
 #include "app/db/exec/clients/transaction.h"
 #include "app/db/exec/node_role.h"
@@ -8,7 +9,7 @@
 #include "app/db/store/slot_table.h"
 #include "proto/base/compiler.h"
 
-#define BUSY_SHARE 4u /* a script is long after this part of cluster-node-timeout */
+#define BUSY_SHARE 4u /* a script is long after this part of the timeout */
 
 /* redis-cli --cluster add-node copies the libraries before the node has slots or replicas. No other
  * node can take over from it then, and its replicas get them by their first sync. */
@@ -37,8 +38,8 @@ sync_stops(const struct server *server, const struct call *call, unsigned flags,
 	if ((flags & stopped) == 0 || (call->session->flags & SESSION_PRIMARY) ||
 	    prepares_new_primary(server->group, call))
 		return false;
-	return !node_acts_as_replica(c->mode) ||
-	       (call->key.at != NULL && slot_word_state(c->word) == SLOT_LOCAL);
+	return !node_acts_as_replica(c->mode) || (server->group->sharded && call->key.at != NULL &&
+						  slot_word_state(c->word) == SLOT_LOCAL);
 }
 
 /* ---- time ---- */
@@ -46,7 +47,7 @@ sync_stops(const struct server *server, const struct call *call, unsigned flags,
 static uint64_t
 timeout_us(const struct server *server)
 {
-	return server->config.cluster_node_timeout_ms * UINT64_C(1000);
+	return config_shard_wait_ms(&server->config) * UINT64_C(1000);
 }
 
 uint64_t
@@ -111,9 +112,8 @@ sync_wait_state(const struct server *server)
 
 /* ---- calls ---- */
 
-/* A script without a "#!lua" line is refused only at its first write, and cannot wait there. */
-static unsigned
-flags_of(const struct call *call)
+unsigned
+sync_wait_flags(const struct call *call)
 {
 	const struct transaction *t = call_transaction(call);
 	bool has_script =
@@ -133,7 +133,7 @@ void
 sync_wait_begin(struct server *server, const struct call *call)
 {
 	uint64_t nobody = 0;
-	atomic_compare_exchange_strong(since_of(server, flags_of(call)), &nobody,
+	atomic_compare_exchange_strong(since_of(server, sync_wait_flags(call)), &nobody,
 				       server->now_us | 1);
 }
 
@@ -142,7 +142,7 @@ awaits_sync(struct server *server, struct call *call, uint32_t closed)
 {
 	if (!call->admitted || (closed & GROUP_LOADING) || (call->session->flags & SESSION_REPLICA))
 		return false;
-	unsigned flags = flags_of(call);
+	unsigned flags = sync_wait_flags(call);
 	redirect_read_conditions(server, call);
 	return sync_stops(server, call, flags, closed) && !redirect_is_certain(server, call) &&
 	       phase_of(server, since_of(server, flags)) != TIMED_OUT;

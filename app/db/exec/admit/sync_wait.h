@@ -2,7 +2,7 @@
  *
  * - A call that the GROUP_NO_SYNC flags would refuse waits, unless it is redirected.
  * - Rule "Shared deadlines". All writes share one deadline, and all reads another:
- *   cluster-node-timeout after the first of them began to wait. Later ones are refused at once,
+ *   config_shard_wait_ms() after the first of them began to wait. Later ones are refused at once,
  *   until the shard has served again. So a pipeline waits for one timeout, however long it is.
  * - Rule "Busy shard". A long script stops heartbeats and ACKs, and so does a replica that applies
  *   a long transaction. The shard is then busy, and no timeout begins before that ends.
@@ -14,6 +14,9 @@
  * and the slot in call->conditions. */
 bool sync_stops(const struct server *server, const struct call *call, unsigned flags,
 		uint32_t closed);
+/* Returns the command flags by which a call waits. A script without a "#!lua" line counts as a
+ * write, because it cannot wait at its first one. */
+unsigned sync_wait_flags(const struct call *call);
 /* Returns whether an identified call has to wait. Otherwise call_execute() ignores a flag that is
  * set after this check, so check again if a barrier may have come in between. */
 bool call_awaits_sync(struct server *server, struct call *call);

@@ -122,6 +122,7 @@ struct session {
 	uint64_t id;
 	uint64_t created_ms;
 	bool follows_redirects;  /* CLIENT CAPA redirect */
+	bool knows_cluster;      /* CLIENT CAPA cluster: a replica set shows it its nodes */
 	uint16_t replica_port;   /* REPLCONF listening-port */
 	uint8_t replica_version; /* REPLCONF version: its major number; 0: not sent */
 	uint8_t replica_capa;    /* enum replica_capa */

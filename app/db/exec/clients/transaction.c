@@ -207,7 +207,7 @@ static enum cluster_need
 need_of(const struct server *server, const struct call *call)
 {
 	return server->group->slots != NULL && call->command->scope == SCOPE_CLUSTER
-		       ? server->commands.cluster_need(call)
+		       ? server->commands.cluster_need(server, call)
 		       : CLUSTER_USES_KEYS;
 }
 

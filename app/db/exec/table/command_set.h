@@ -53,7 +53,7 @@ struct command_set {
 				  char *at, size_t size);
 	/* Sets call->route and call->locks for a subcommand of CLUSTER. */
 	void (*route_cluster)(const struct server *server, struct call *call);
-	enum cluster_need (*cluster_need)(const struct call *call);
+	enum cluster_need (*cluster_need)(const struct server *server, const struct call *call);
 	/* keyspace_watch.fields_due */
 	uint64_t (*fields_due)(void *server, const struct key *key, struct entry *entry,
 			       uint64_t now_ms);

@@ -1,0 +1,195 @@
+/* app/node/loop/set_join.c - a command that fails is not followed up, because the next survey leads
+ * to it again. */
+#include "app/node/loop/set_join.h"
+
+#include <stdio.h>
+
+#include "app/data/repl/repl.h"
+#include "app/db/config/set_settings.h"
+#include "app/node/cluster/cluster_node.h"
+#include "app/sys/threads/log.h"
+#include "cluster/core/view.h"
+#include "proto/base/elapsed.h"
+
+#define LOOK_US      200000 /* between two looks at the view, and two surveys */
+#define FORGOTTEN_MS 2000   /* a node that runs and knows us has dialled us by then */
+
+/* ---- the view ---- */
+
+struct look {
+	const struct set_join *join;
+	const struct node_id *wanted; /* may be NULL */
+	bool knows_wanted, is_new;
+	struct node_id replaced; /* a node that has lost its address to another; nobody: none */
+	uint64_t forgetters;     /* as surveyor.whom */
+};
+
+/* A guarded bus closes the link of a node that it does not know, after it has shown its own ID. One
+ * without a password leaves the link open. */
+static bool
+has_forgotten_us(const struct cluster *c, const struct node *n, const struct config *config)
+{
+	bool is_there = (n->linked_ms != 0 && elapsed(n->linked_ms, c->now_ms) < FORGOTTEN_MS) ||
+			(n->out_up && config_primary_password(config).len == 0);
+	return is_there && n->in == 0 && elapsed(n->in_lost_ms, c->now_ms) > FORGOTTEN_MS;
+}
+
+static void
+inspect(void *owner, const struct cluster *c, uint64_t failed_saves)
+{
+	struct look *look = owner;
+	(void)failed_saves;
+	look->is_new = node_is_primary(&c->nodes[0]) && !node_votes(&c->nodes[0]);
+	look->knows_wanted = look->wanted != NULL && view_find(c, look->wanted) != NODE_NONE;
+	for (uint32_t i = 1; i < c->high; i++) {
+		const struct node *n = &c->nodes[i];
+		if (!n->in_use || node_has(n, NODE_HANDSHAKE))
+			continue;
+		if (node_has(n, NODE_NOADDR))
+			look->replaced = n->id;
+		else if (i < SURVEY_PEERS_MAX && has_forgotten_us(c, n, look->join->config))
+			look->forgetters |= UINT64_C(1) << i;
+	}
+}
+
+static struct look
+look_at_view(const struct set_join *join, const struct node_id *wanted)
+{
+	struct look look = {.join = join, .wanted = wanted};
+	cluster_node_inspect(join->cluster, inspect, &look);
+	return look;
+}
+
+/* ---- commands ---- */
+
+static void
+run(const struct set_join *join, const struct span *argv, uint32_t argc)
+{
+	static const uint32_t no_keys[SLOT_COUNT]; /* for REPLICATE; the plan has checked that */
+	struct resp_writer nowhere = {.sink = &call_nowhere, .protocol = 2};
+	struct cluster_call call = {.argv = argv, .argc = argc};
+	if (cluster_node_wants_keys(join->cluster, argv, argc) != CLUSTER_NODE_NO_KEYS)
+		call.slot_keys = no_keys;
+	cluster_node_command(join->cluster, &call, &nowhere);
+}
+
+static void
+run_on_node(const struct set_join *join, struct span subcommand, const struct node_id *id)
+{
+	run(join, (struct span[]){SPAN("CLUSTER"), subcommand, {id->bytes, NODE_ID_LEN}}, 3);
+}
+
+static void
+meet(const struct set_join *join, const struct set_finding *finding, uint16_t client_port)
+{
+	char ip[ADDRESS_TEXT_MAX], port[sizeof("65535")], bus_port[sizeof("65535")];
+	snprintf(port, sizeof(port), "%u", client_port);
+	snprintf(bus_port, sizeof(bus_port), "%u", finding->report.bus_port);
+	const struct span argv[] = {SPAN("CLUSTER"), SPAN("MEET"),
+				    span_of(address_text(finding->address, ip)), span_of(port),
+				    span_of(bus_port)};
+	run(join, argv, 5);
+}
+
+/* ---- surveys ---- */
+
+static struct surveyor *
+surveyor_of(const struct set_join *join)
+{
+	return &join->repl->set.surveyor;
+}
+
+static void
+ask_survey(struct set_join *join, uint64_t whom)
+{
+	join->surveys_asked++;
+	surveyor_of(join)->whom = whom;
+	atomic_store(&surveyor_of(join)->stage, SURVEY_ASKED);
+	idle_wake(&join->repl->idles[0]);
+}
+
+static void
+adopt_plan(struct set_join *join, const struct set_survey *survey, struct set_plan plan)
+{
+	char text[SET_PLAN_TEXT_MAX];
+	bool is_same = plan.wait == join->plan.wait && plan.member == join->plan.member;
+	if (!is_same && plan.wait != SET_WAIT_NONE)
+		log_warning("Replica set %s: %s", survey->own.set.name,
+			    set_plan_text(survey, plan, text));
+	join->plan = plan;
+	atomic_store(&join->repl->set.wait, plan.wait);
+}
+
+static void
+take_survey(struct set_join *join)
+{
+	const struct set_survey *survey = &surveyor_of(join)->result;
+	bool is_new = surveyor_of(join)->whom == SURVEY_EVERYBODY;
+	join->surveys_taken++;
+	adopt_plan(join, survey, is_new ? set_plan_new(survey) : set_plan_forgotten(survey));
+	if (join->plan.wait != SET_WAIT_JOIN)
+		return;
+	const struct set_finding *host = &survey->listed[join->plan.member];
+	if (is_new && look_at_view(join, &host->report.node).knows_wanted)
+		run_on_node(join, SPAN("REPLICATE"), &host->report.node);
+	else
+		meet(join, host, survey->own.set.members[join->plan.member].port);
+}
+
+/* ---- the interface ---- */
+
+/* Without a lease the roster cannot change, and the missing folders may be all that can help. */
+static bool
+has_lease(const struct set_join *join)
+{
+	return cluster_node_is_primary(join->cluster) &&
+	       !(atomic_load(&join->repl->group->closed) & GROUP_NO_SYNC_READS);
+}
+
+void
+set_join_turn(struct set_join *join, uint64_t now_us)
+{
+	if (join->repl == NULL || atomic_load(&surveyor_of(join)->stage) != SURVEY_IDLE)
+		return;
+	if (join->surveys_taken != join->surveys_asked) {
+		take_survey(join);
+		join->look_at_us = now_us + LOOK_US;
+		return;
+	}
+	if (now_us < join->look_at_us && join->init_survey <= join->surveys_asked)
+		return;
+	join->look_at_us = now_us + LOOK_US;
+	struct look look = look_at_view(join, NULL);
+	if (!node_id_is_nobody(&look.replaced) && (look.is_new || has_lease(join))) {
+		log_notice("Forgetting node %.*s, because another node answers at its address",
+			   NODE_ID_LEN, (const char *)look.replaced.bytes);
+		run_on_node(join, SPAN("FORGET"), &look.replaced);
+	}
+	if (look.is_new || look.forgetters != 0)
+		ask_survey(join, look.is_new ? SURVEY_EVERYBODY : look.forgetters);
+}
+
+enum set_init
+set_join_init(struct set_join *join, struct resp_writer *w)
+{
+	const struct span all[] = {SPAN("CLUSTER"), SPAN("ADDSLOTSRANGE"), SPAN("0"),
+				   SPAN("16383")};
+	char text[SET_PLAN_TEXT_MAX];
+	bool is_new = look_at_view(join, NULL).is_new;
+	if (is_new && join->init_survey == 0)
+		join->init_survey = join->surveys_asked + 1;
+	if (is_new && join->surveys_taken < join->init_survey)
+		return SET_INIT_WAITS;
+	join->init_survey = 0;
+	if (is_new && join->plan.wait == SET_WAIT_INIT) {
+		log_warning("Founding the replica set %s", join->config->replica_set.name);
+		run(join, all, 4);
+		return SET_INIT_DONE;
+	}
+	if (is_new)
+		resp_errorf(w, "ERR The set cannot be founded here: %s",
+			    set_plan_text(&surveyor_of(join)->result, join->plan, text));
+	else
+		resp_error(w, "ERR This node is already a member of its replica set");
+	return SET_INIT_REFUSED;
+}
