@@ -514,7 +514,7 @@ static bool
 slots_unassigned(const struct risk_input *in, struct text *detail)
 {
 	text_add(detail, "%u of %u", SLOT_COUNT - in->cluster->owned_count, SLOT_COUNT);
-	return in->cluster->owned_count < SLOT_COUNT;
+	return in->cluster->owned_count < SLOT_COUNT && config_is_sharded(in->config);
 }
 
 static bool

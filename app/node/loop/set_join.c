@@ -178,7 +178,7 @@ set_join_init(struct set_join *join, struct resp_writer *w)
 	bool is_new = look_at_view(join, NULL).is_new;
 	if (is_new && join->init_survey == 0)
 		join->init_survey = join->surveys_asked + 1;
-	if (is_new && join->surveys_taken < join->init_survey)
+	if (is_new && join->surveys_taken < greater(join->init_survey, join->surveys_asked))
 		return SET_INIT_WAITS;
 	join->init_survey = 0;
 	if (is_new && join->plan.wait == SET_WAIT_INIT) {

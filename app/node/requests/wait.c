@@ -3,6 +3,7 @@
 #include "app/node/requests/wait.h"
 
 #include "app/data/repl/repl_aof.h"
+#include "app/db/exec/admit/set_gate.h"
 #include "app/db/exec/clients/blocked_client.h"
 #include "app/node/requests/queues.h"
 
@@ -94,7 +95,8 @@ wait_error(const struct serve *serve, const struct waiter *waiter)
 	if (waiter->client->session.wait == WAIT_UNBLOCKED_ERROR)
 		return "UNBLOCKED client unblocked via CLIENT UNBLOCK";
 	if (waiter->until_us != 0 && serve->of.repl->node->role == REPL_REPLICA)
-		return UNBLOCKED_ROLE_ERROR;
+		return group_is_replica_set(serve->of.repl->node->group) ? SET_ERROR_NOT_PRIMARY
+									 : UNBLOCKED_ROLE_ERROR;
 	return NULL;
 }
 

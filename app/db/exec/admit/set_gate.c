@@ -101,5 +101,5 @@ set_send_away(const struct call *call, struct resp_writer *w)
 		resp_error(w,
 			   "LOADING This node is waiting for the other members of its replica set");
 	else
-		resp_error(w, "LOADING This node is not the primary of its replica set");
+		resp_error(w, SET_ERROR_NOT_PRIMARY);
 }

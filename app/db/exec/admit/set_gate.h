@@ -16,7 +16,8 @@
 #pragma once
 #include "app/db/exec/server.h"
 
-#define SET_SLOT 0
+#define SET_SLOT              0
+#define SET_ERROR_NOT_PRIMARY "LOADING This node is not the primary of its replica set"
 
 enum set_state {
 	SET_NEW, /* it has neither founded the set nor joined it */
