@@ -145,9 +145,18 @@ def dial(address: str, args: argparse.Namespace) -> Iterator[Client]:
         yield client
 
 
+def ask_for_nodes(client: Client) -> Any:
+    """Returns the raw reply to CLUSTER NODES. A replica set answers it only after CLIENT CAPA cluster."""
+    reply = client.ask("CLUSTER", "NODES")
+    if isinstance(reply, bytes) and reply.startswith(b"-ERR This instance has cluster support disabled"):
+        client.ask("CLIENT", "CAPA", "cluster")
+        return client.ask("CLUSTER", "NODES")
+    return reply
+
+
 def own_row(client: Client) -> list[str]:
     """Returns the node's own line of CLUSTER NODES, without parsing those of the others."""
-    reply = client.ask("CLUSTER", "NODES")
+    reply = ask_for_nodes(client)
     if not isinstance(reply, bytes) or (at := reply.find(b" myself,")) < 0:
         checked(reply, "CLUSTER NODES")
         raise ConnectionError("unexpected reply to CLUSTER NODES")
@@ -213,7 +222,7 @@ def member_of(row: list[str], details: dict[str, str], tls: bool) -> Member:
 
 def read_members(client: Client, tls: bool) -> list[Member]:
     """CLUSTER NODES has the roles and flags. CLUSTER SHARDS adds the zones and both ports."""
-    rows = [line.split() for line in ask(client, "CLUSTER", "NODES").splitlines()]
+    rows = [line.split() for line in checked(ask_for_nodes(client), "CLUSTER NODES").splitlines()]
     details = {}
     for entry in ask(client, "CLUSTER", "SHARDS", kind=list):
         for member in entry[entry.index(b"nodes") + 1]:

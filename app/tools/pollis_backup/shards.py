@@ -106,7 +106,9 @@ def find_seed(args: argparse.Namespace) -> Peer:
     """Returns the server that answers at args.node now. All later connections check that they have the same one."""
     with Link(Peer((args.node,)), args) as link:
         info = link.info()
-        if info.get("cluster_enabled") != "1":
+        if info.get("replica_set_state") == "new":
+            raise Failure(f"{args.node} has not joined its replica set. Its log says why")
+        if info.get("cluster_enabled") != "1" and "replica_set_name" not in info:
             return Peer((args.node,), run_id=info.get("run_id"))
         return next(member for member in members_of(link) if "myself" in member.flags).peer(args.node)
 
