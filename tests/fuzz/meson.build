@@ -3,6 +3,8 @@
 
 moving_slots_dep = declare_dependency(sources: files('../../app/data/repl/moving_slots.c'),
   dependencies: cmd_dep)
+set_report_dep = declare_dependency(sources: files('../../app/data/repl/set/report.c'),
+  dependencies: cmd_dep)
 
 fuzz_targets = [ # name, dependency by name of variable, changes of each seed in fuzz-smoke
   ['resp', 'proto_dep', '500'],
@@ -22,6 +24,7 @@ fuzz_targets = [ # name, dependency by name of variable, changes of each seed in
   ['command', 'checked_cmd_dep', '100'],
   ['nodes_file', 'cluster_dep', '200'],
   ['moving_text', 'moving_slots_dep', '200'],
+  ['set_report', 'set_report_dep', '500'],
   ['hll', 'cmd_dep', '200'],
   ['first_line', 'script_dep', '500'],
   ['cjson', 'script_dep', '500'],

@@ -27,3 +27,8 @@ test('unit/moving_slots',
   executable('test_moving_slots', 'test_moving_slots.c', objects: repl_lib.extract_objects('moving_slots.c'),
     include_directories: root, override_options: quick, dependencies: [cmd_dep, check], c_args: march),
   suite: 'unit', protocol: 'exitcode', timeout: 60)
+
+test('unit/set_plan',
+  executable('test_set_plan', 'test_set_plan.c', objects: repl_lib.extract_objects('set/plan.c', 'set/report.c'),
+    include_directories: root, override_options: quick, dependencies: [cmd_dep, check], c_args: march),
+  suite: 'unit', protocol: 'exitcode', timeout: 60)

@@ -1,0 +1,358 @@
+"""Founding and joining a replica set. No lost folder and no mistake starts a second history, or erases one."""
+import json
+import os
+import shutil
+import signal
+import subprocess
+
+import pytest
+
+from lab import BUILD, ROOT, Connection, Down, RedisServer, Refusal, fields, stays, wait_until
+from lab.replica_set import NAME, ReplicaSet, replica_set
+from lab.resp import LocalConnection
+from lab.sync_shard import ALWAYS, WAIT_S
+
+KEYS = {b"a": b"1", b"b": b"2"}
+LINE = "shop 127.0.0.1:7001 127.0.0.1:7002 127.0.0.1:7003"
+
+
+def ask(lab, who, *words):
+    """Tries again if the node closes the connection without a reply, as it does when its state changes."""
+    def attempt():
+        with Connection(lab.address(who), WAIT_S) as client:
+            client.send(words)
+            return [client.receive()]
+
+    reply, = wait_until(attempt, f"{who} answers", WAIT_S, tolerate=(Down,))
+    if isinstance(reply, Refusal):
+        raise reply
+    return reply
+
+
+def fill(lab):
+    """Returns the roles."""
+    roles = lab.settle()
+    lab.ask(roles[0], "MSET", *(word for pair in KEYS.items() for word in pair))
+    return roles
+
+
+def assert_whole(lab, *nodes):
+    for who in lab.settle(*nodes):
+        assert {key: lab.ask(who, "GET", key) for key in lab.ask(who, "KEYS", "*")} == KEYS
+
+
+def await_reason(lab, who, reason):
+    wait_until(lambda: lab.state(who).get("sync_waits_for") == reason,
+               lambda: f"{who} waits for {reason}, not {lab.state(who).get('sync_waits_for')}", WAIT_S)
+
+
+def assert_init_refused(lab, who, why):
+    with pytest.raises(Refusal, match=why):
+        ask(lab, who, "CLUSTER", "INIT")
+
+
+def known_nodes(lab, who):
+    return int(fields(ask(lab, who, "CLUSTER", "INFO"))["cluster_known_nodes"])
+
+
+def hide_folder(lab, *nodes):
+    """The nodes stop, and their volumes are not mounted any more."""
+    lab.kill_together(*nodes)
+    for who in nodes:
+        os.rename(lab.home(who), lab.path(who, "hidden"))
+
+
+def restore_folder(lab, *nodes):
+    lab.lose_folder(*nodes)
+    for who in nodes:
+        os.rename(lab.path(who, "hidden"), lab.home(who))
+    lab.start(*nodes)
+
+
+def give_dump(lab, *nodes):
+    """They start again with the RDB file of a standalone server."""
+    with RedisServer(lab.folder, version="valkey-9.1") as client:
+        client.mset(KEYS)
+        client.save()
+    lab.kill_together(*nodes)
+    for who in nodes:
+        shutil.copy(f"{lab.folder}/dump.rdb", lab.home(who))
+    lab.start(*nodes)
+
+
+def tool(lab, program, *words):
+    done = subprocess.run([f"{ROOT}/app/tools/{program}", *words], env={**os.environ, "REDISCLI_AUTH": lab.password},
+                          text=True, capture_output=True, timeout=120, check=False)
+    assert "Traceback" not in done.stderr, done.stderr
+    return done.returncode, done.stdout + done.stderr
+
+
+def await_risks(lab, who, *expected):
+    def names():
+        report = json.loads(tool(lab, "monitoring/pollis-status", "--json", "--timeout", "30", lab.endpoint(who))[1])
+        return {risk["name"] for risk in report.get("risks", [{"name": report.get("error")}])}
+    wait_until(lambda: names() == set(expected), lambda: f"the risks are {expected}, not {names()}", WAIT_S, every=0.3)
+
+
+# ---- lost folders ----
+
+@pytest.mark.shapes("two", "kernel")
+def test_one_lost_folder_joins_by_itself():
+    """First a replica's, then the primary's. Neither waits for cluster-node-timeout."""
+    with replica_set("--cluster-node-timeout", "600000") as lab:
+        fill(lab)
+        for place in 1, 0:
+            lost = lab.settle()[place]
+            lab.lose_folder(lost)
+            lab.start(lost)
+            assert_whole(lab)
+            assert_init_refused(lab, lost, "already a member")
+        wait_until(lambda: [known_nodes(lab, who) for who in (1, 2, 3)] == [3] * 3, "the old IDs are forgotten", WAIT_S)
+
+
+@pytest.mark.parametrize("survivor", ["primary", "replica"])
+def test_two_lost_folders_stop_the_set_until_a_takeover(survivor):
+    with replica_set() as lab:
+        roles = fill(lab)
+        left = roles.pop(0 if survivor == "primary" else 1)
+        wait_until(lambda: lab.ask(left, "DBSIZE") == len(KEYS), "the survivor has the keys")
+        lab.lose_folder(*roles)
+        lab.start(*roles)
+        if survivor == "primary":
+            wait_until(lambda: lab.state(left).get("sync_refusal") == "no_lease", "the set stops", WAIT_S)
+        else:
+            await_reason(lab, roles[0], "primary")
+        assert_init_refused(lab, roles[0], "member")
+        with pytest.raises(Refusal, match="LOADING|READONLY"):
+            ask(lab, left, "SET", "c", 3)
+        ask(lab, left, "CLUSTER", "FAILOVER", "TAKEOVER")
+        assert_whole(lab)
+
+
+def test_three_missing_volumes_wait_for_their_folders():
+    with replica_set(*ALWAYS) as lab:
+        fill(lab)
+        hide_folder(lab, 1, 2, 3)
+        lab.start(1, 2, 3)
+        for who in 1, 2, 3:
+            await_reason(lab, who, "init")
+            with pytest.raises(Refusal, match="LOADING"):
+                lab.ask(who, "DBSIZE")
+        assert "check dir and the volumes" in lab.log(1)
+        lab.kill_together(1, 2, 3)
+        restore_folder(lab, 1, 2, 3)
+        assert_whole(lab)
+
+
+@pytest.mark.parametrize("password", ["one-password", None])
+def test_a_member_that_was_replaced_while_its_volume_was_missing_returns(password):
+    with replica_set(*ALWAYS, password=password) as lab:
+        absent = fill(lab)[0]
+        own_id = lab.ask(absent, "CLUSTER", "MYID").decode()
+        hide_folder(lab, absent)
+        lab.start(absent)
+        assert own_id not in lab.state(lab.settle()[0])["sync_members"]
+        restore_folder(lab, absent)
+        assert_whole(lab)
+        assert lab.state(absent)["replica_set_node"] == own_id
+
+
+def test_the_folder_of_an_earlier_set_neither_joins_nor_erases_a_later_one():
+    with replica_set(*ALWAYS) as lab:
+        first = lab.settle()[0]
+        others = [who for who in (1, 2, 3) if who != first]
+        lab.ask(first, "SET", "earlier", 1)
+        hide_folder(lab, first)
+        lab.lose_folder(*others)
+        lab.start(1, 2, 3)
+        lab.found(at=others[0])
+        fill(lab)
+        restore_folder(lab, first)
+        lab.lose_folder(others[1])
+        lab.start(others[1])
+        await_reason(lab, others[1], "one_history")
+        assert [fields(ask(lab, who, "INFO", "keyspace"))["db0"].split(",")[0] for who in (first, others[0])] == ["keys=1", "keys=2"]
+
+
+# ---- files of a standalone server ----
+
+@pytest.mark.shapes("kernel")
+def test_the_dump_of_one_node_becomes_the_data_and_several_are_refused():
+    with ReplicaSet() as lab:
+        give_dump(lab, 2, 3)
+        await_reason(lab, 2, "empty_node")
+        assert_init_refused(lab, 2, f"{lab.endpoint(3)} has data")
+        lab.lose_folder(3)
+        lab.start(3)
+        await_reason(lab, 2, "init")
+        assert_init_refused(lab, 1, f"{lab.endpoint(2)} has data")
+        lab.found(at=2)
+        assert_whole(lab)
+
+
+def test_a_new_node_with_keys_does_not_join():
+    with replica_set() as lab:
+        primary, replica, _ = lab.settle()
+        lab.lose_folder(replica)
+        os.mkdir(lab.home(replica))
+        give_dump(lab, replica)
+        await_reason(lab, replica, "empty_folder")
+        assert fields(lab.ask(replica, "INFO", "keyspace"))["db0"].startswith("keys=2,")
+        assert known_nodes(lab, replica) == 1 and lab.ask(primary, "DBSIZE") == 0
+
+
+# ---- mistakes ----
+
+def test_init_needs_three_new_nodes_that_agree():
+    own = {}
+    with ReplicaSet(count=4, own_options=lambda who: own.get(who, ())) as lab:
+        def restart_third():
+            lab.kill(3)
+            lab.start(3)
+
+        await_reason(lab, 4, "own_address")
+        assert_init_refused(lab, 4, "none of the three addresses")
+        lab.kill(3)
+        assert_init_refused(lab, 1, f"{lab.endpoint(3)} does not answer")
+        for line, options, reason, why in ((("other", (1, 2, 3)), (), "same_name", "not in a set of this name"),
+                                           ((NAME, (1, 3, 4)), (), "same_list", "lists other addresses"),
+                                           ((NAME, (1, 2, 3)), ("--replica-set", ""), "same_name", "not in a set"),
+                                           ((NAME, (1, 2, 3)), ("--requirepass", "another"), "login", "refuses AUTH")):
+            lab.lines[3], own[3] = line, options
+            restart_third()
+            await_reason(lab, 1, reason)
+            assert_init_refused(lab, 1, f"{lab.endpoint(3)} .*{why}")
+        lab.lines[3], own[3] = (NAME, (3, 2, 1)), ()
+        shutil.copy(f"{lab.home(2)}/nodes.conf", lab.home(3))  # as with a cloned machine
+        restart_third()
+        await_reason(lab, 1, "own_id")
+        lab.lose_folder(3)
+        lab.start(3)
+        lab.found()
+
+
+def test_of_simultaneous_inits_at_most_one_takes_writes():
+    with ReplicaSet() as lab:
+        for who in 1, 2:
+            await_reason(lab, who, "init")
+        with Connection(lab.address(1), WAIT_S) as one, Connection(lab.address(2), WAIT_S) as two:
+            one.send(("CLUSTER", "INIT"))
+            two.send(("CLUSTER", "INIT"))
+            founders = [who for who, client in ((1, one), (2, two)) if client.receive() == b"OK"]
+        if len(founders) == 2:
+            wait_until(lambda: lab.state(3).get("sync_waits_for") == "one_history" or lab.state(3).get("replica_set_state") == "replica",
+                       "the third node has chosen, or waits", WAIT_S)
+            loser = 2 if lab.state(3)["master_host"] != lab.address(2)[0] else 1
+            with pytest.raises(Refusal, match="LOADING"):
+                ask(lab, loser, "SET", "k", "v")
+            lab.lose_folder(loser)
+            lab.start(loser)
+        lab.settle()
+
+
+@pytest.mark.shapes("kernel")
+def test_a_stranger_waits_until_the_set_lists_it_as_another_machine():
+    with replica_set(count=4, lines={4: ("staging", (1, 2, 4))}) as lab:
+        fill(lab)
+        await_reason(lab, 4, "same_name")
+        lab.lines[4] = NAME, (1, 2, 4)
+        lab.kill(4)
+        lab.start(4)
+        await_reason(lab, 4, "same_list")
+        assert [known_nodes(lab, who) for who in (1, 4)] == [3, 1]
+
+        old_id = lab.ask(3, "CLUSTER", "MYID")
+        lab.kill(3)
+        for who in 1, 2:
+            ask(lab, who, "CONFIG", "SET", "replica-set", " ".join(lab.line(4)))
+        wait_until(lambda: lab.state(4).get("master_link_status") == "up", "the new machine follows", WAIT_S)
+        lab.ask(lab.primary(1, 2), "CLUSTER", "FORGET", old_id)
+        assert_whole(lab, 1, 2, 4)
+        lab.start(3)
+        wait_until(lambda: "lists other addresses" in lab.log(3), "the old machine stays out", WAIT_S)
+        assert known_nodes(lab, lab.primary(1, 2, 4)) == 3
+
+
+def test_a_member_sends_no_password_to_a_stranger_at_a_listed_address():
+    own = {}
+    with replica_set(own_options=lambda who: own.get(who, ())) as lab:
+        primary, replica, other = lab.settle()
+        lab.kill(other)
+        lab.lose_folder(primary)
+        own[primary] = ("--replica-set", "", "--requirepass", "another", "--unixsocket", "stranger.sock")
+        lab.start(primary)
+        with LocalConnection(f"{lab.home(primary)}/stranger.sock") as stranger:
+            stranger.call("AUTH", "another")
+            wait_until(lambda: f"addr={lab.address(replica)[0]}:".encode() in stranger.call("CLIENT", "LIST"), "the replica connects", WAIT_S)
+            stays(lambda: stranger.call("ACL", "LOG") == [], "no login has failed", 3)
+
+
+def test_two_sets_on_one_host_need_only_other_ports_and_folders(tmp_path):
+    """Their lists have host names."""
+    sets = {"shop": (7001, 7002, 7003), "mail": (7004, 7005, 7006)}
+    nodes = []
+    try:
+        for name, ports in sets.items():
+            for port in ports:
+                (tmp_path / str(port)).mkdir()
+                nodes.append(subprocess.Popen([f"{BUILD}/app/pollis", "--port", str(port), "--dir", tmp_path / str(port), "--logfile", "log",
+                                               "--keeper-timeout", "0", "--replica-set", name, *(f"localhost:{each}" for each in ports)]))
+
+        def call(port, *words):
+            with Connection(("127.0.0.1", port), WAIT_S) as client:
+                return client.call(*words)
+
+        for name, ports in sets.items():
+            for port, words in ((ports[0], ("CLUSTER", "INIT")), (ports[0], ("SET", "name", name))):
+                wait_until(lambda: call(port, *words), f"{name} takes {words}", WAIT_S, tolerate=(Down, Refusal))
+        for name, ports in sets.items():
+            for port in ports:
+                assert wait_until(lambda: call(port, "GET", "name"), f"{port} serves", WAIT_S, tolerate=(Down, Refusal)) == name.encode()
+    finally:
+        for node in nodes:
+            node.send_signal(signal.SIGKILL)
+            node.wait()
+
+
+# ---- settings and tools ----
+
+def test_settings_that_contradict_the_line_are_refused_at_start():
+    for options, why in ((f"--replica-set {LINE} --cluster-enabled no", "remove cluster-enabled no"),
+                         (f"--sync-replication no --replica-set {LINE}", "remove sync-replication no"),
+                         (f"--replica-set {LINE} --replicaof 127.0.0.1 7009", "remove replicaof"),
+                         ("--replica-set shop 127.0.0.1:7001 127.0.0.1:7002", "three addresses")):
+        done = subprocess.run([f"{BUILD}/app/pollis", *options.split()], text=True, capture_output=True, timeout=60, check=False)
+        assert done.returncode == 1 and why in done.stdout + done.stderr, done
+
+
+def test_config_set_changes_only_the_addresses():
+    with ReplicaSet(count=1) as lab:
+        for name, value, why in (("replica-set", "", "only the addresses"), ("replica-set", LINE.replace("shop", "other"), "only the addresses"),
+                                 ("sync-replication", "no", "synchronously"), ("cluster-shard-timeout", 0, "shard timeout"),
+                                 ("replica-read-only", "no", "would lose")):
+            with pytest.raises(Refusal, match=why):
+                lab.ask(1, "CONFIG", "SET", name, value)
+        lab.ask(1, "CONFIG", "SET", "replica-set", LINE, "cluster-shard-timeout", 100)
+        assert lab.state(1)["replica_set_member2"] == "127.0.0.1:7003"
+
+
+def test_pollis_status_and_pollis_backup_understand_a_set(tmp_path):
+    backup = "pollis_backup/pollis-backup"
+    with ReplicaSet(*ALWAYS, "--maxmemory", "32mb") as lab:
+        await_risks(lab, 1, "not_joined")
+        status, text = tool(lab, backup, "save", lab.endpoint(1), f"{tmp_path}/early")
+        assert status != 0 and "has not joined" in text
+        lab.found()
+        primary, replica, other = fill(lab)
+        await_risks(lab, replica)
+        lab.ask(other, "CONFIG", "SET", "replica-set", LINE)
+        await_risks(lab, replica, "lists_differ")
+
+        lab.ask(primary, "COPY", "a", "far", "DB", 9)
+        status, text = tool(lab, backup, "save", lab.endpoint(replica), f"{tmp_path}/set")
+        assert status == 0 and lab.state(replica)["sync_full"] == "0", text
+        lab.ask(primary, "FLUSHALL")
+        status, text = tool(lab, backup, "restore", lab.endpoint(replica), f"{tmp_path}/set")
+        assert status == 0, text
+        assert {"db0", "db9"} <= fields(lab.ask(primary, "INFO", "keyspace")).keys()
+        assert lab.ask(primary, "MGET", *KEYS) == list(KEYS.values())
