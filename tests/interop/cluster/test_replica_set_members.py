@@ -81,7 +81,8 @@ def give_dump(lab, *nodes):
 
 
 def tool(lab, program, *words):
-    done = subprocess.run([f"{ROOT}/app/tools/{program}", *words], env={**os.environ, "REDISCLI_AUTH": lab.password},
+    environment = {**os.environ, "REDISCLI_AUTH": lab.password, "PATH": f"{BUILD}/app:{os.environ['PATH']}"}
+    done = subprocess.run([f"{ROOT}/app/tools/{program}", *words], env=environment,
                           text=True, capture_output=True, timeout=120, check=False)
     assert "Traceback" not in done.stderr, done.stderr
     return done.returncode, done.stdout + done.stderr
@@ -323,6 +324,16 @@ def test_settings_that_contradict_the_line_are_refused_at_start():
                          ("--replica-set shop 127.0.0.1:7001 127.0.0.1:7002", "three addresses")):
         done = subprocess.run([f"{BUILD}/app/pollis", *options.split()], text=True, capture_output=True, timeout=60, check=False)
         assert done.returncode == 1 and why in done.stdout + done.stderr, done
+
+
+def test_the_folder_of_a_cluster_with_several_shards_is_refused(tmp_path):
+    """The node would serve the keys of the other shard as missing."""
+    (tmp_path / "nodes.conf").write_text(f"{'a' * 40} 127.0.0.1:7001@17001 myself,master - 0 0 1 connected 0-8000\n"
+                                         f"{'b' * 40} 127.0.0.1:7002@17002 master - 0 0 2 connected 8001-16383\n"
+                                         "vars currentEpoch 2 lastVoteEpoch 0\n")
+    done = subprocess.run([f"{BUILD}/app/pollis", "--port", "7001", "--dir", tmp_path, "--replica-set", *LINE.split()],
+                          text=True, capture_output=True, timeout=60, check=False)
+    assert done.returncode == 1 and "has 2 shards" in done.stdout + done.stderr, done
 
 
 def test_config_set_changes_only_the_addresses():
