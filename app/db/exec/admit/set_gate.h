@@ -23,8 +23,8 @@ enum set_state {
 	SET_NEW, /* it has neither founded the set nor joined it */
 	SET_PRIMARY,
 	SET_WAITING, /* it is or becomes a primary, but does not serve all commands now */
-	/* It is a replica, but has only just become one, or has no copy. Clients of a former primary
-	 * would otherwise stay with it, and read old values. */
+	/* It is a replica, but has only just become one, or has no copy. Clients of a former
+	 * primary would otherwise stay with it, and read old values. */
 	SET_CATCHING_UP,
 	SET_REPLICA,
 	SET_STATE_COUNT,

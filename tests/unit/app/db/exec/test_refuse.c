@@ -196,6 +196,31 @@ START_TEST(a_redirection_is_counted_with_its_reason)
 }
 END_TEST
 
+START_TEST(a_member_of_a_set_sends_clients_away_unless_it_can_serve)
+{
+	const uint32_t follows = SLOT_MODE_REPLICA | SLOT_MODE_FOLLOWS;
+	size_t size = (slot_table_size() + 63) / 64 * 64;
+	struct slot_table *table = slot_table_format(aligned_alloc(64, size), size);
+	setup();
+	group.slots = table;
+	expect("DBSIZE", REFUSAL_SENT_AWAY, "sent_away", "-LOADING This node has not joined");
+	expect("PING", REFUSAL_NONE, "none", "");
+	slot_table_set(table, 0, slot_word(SLOT_LOCAL, 0));
+	table->mode = SLOT_MODE_OK;
+	expect("MSET a 1 b 2", REFUSAL_NONE, "none", "");
+	group.closed = GROUP_NO_SYNC_WRITES;
+	expect("MGET a b", REFUSAL_NONE, "none", "");
+	expect("SET k v", REFUSAL_SENT_AWAY, "sent_away", "-LOADING This node is waiting");
+	table->mode = follows;
+	expect("GET k", REFUSAL_SENT_AWAY, "sent_away", "-LOADING This node is not the primary");
+	table->mode = follows | SLOT_MODE_SETTLED;
+	expect("GET k", REFUSAL_NONE, "none", "");
+	expect("SET k v", REFUSAL_READ_ONLY, "read_only", "-READONLY");
+	session_fixture_close(&t);
+	free(table);
+}
+END_TEST
+
 #define SET_FAILED(name) "-ERR CONFIG SET failed (possibly related to argument '" name "') - "
 
 START_TEST(config_counts_why_it_changes_nothing)
@@ -275,6 +300,7 @@ main(void)
 		the_state_of_a_connection_refuses_some_commands,
 		the_state_of_the_node_refuses_commands, a_write_needs_replicas_a_disk_and_memory,
 		a_redirection_is_counted_with_its_reason, config_counts_why_it_changes_nothing,
+		a_member_of_a_set_sends_clients_away_unless_it_can_serve,
 		operators_are_refused_what_the_node_cannot_do,
 		commands_of_the_other_mode_are_refused);
 }
