@@ -37,7 +37,9 @@ class ReplicaSet(Cluster):
 
     def __init__(self, *options: str, count: int = 3, password: str | None = PASSWORD,
                  lines: dict[Who, tuple[str, Sequence[Who]]] | None = None, **arguments: Any) -> None:
-        super().__init__(count, **({"admission": ()} if password else {}), **arguments)
+        if password:
+            arguments["admission"] = ()
+        super().__init__(count, **arguments)
         self.options = [*(("--requirepass", password) if password else ()), *options]
         self.password, self.lines = password, lines or {}
 

@@ -117,16 +117,25 @@ find_primary(const struct set_survey *s)
 
 /* ---- checks ---- */
 
+static bool
+is_listed_before(const struct set_survey *s, unsigned member, const struct node_id *id)
+{
+	for (unsigned i = 0; i < member; i++) {
+		const struct set_report *r = report_of(s, i);
+		if (r != NULL && node_id_equal(&r->node, id))
+			return true;
+	}
+	return false;
+}
+
 static struct set_plan
 check_pairs(const struct set_survey *s)
 {
 	const struct set_report *first = has_history(&s->own) ? &s->own : NULL;
 	for (unsigned i = 0; i < SET_MEMBERS; i++) {
 		const struct set_report *r = report_of(s, i);
-		for (unsigned j = 0; r != NULL && j < i; j++)
-			if (report_of(s, j) != NULL &&
-			    node_id_equal(&report_of(s, j)->node, &r->node))
-				return (struct set_plan){SET_WAIT_OWN_ID, i};
+		if (r != NULL && is_listed_before(s, i, &r->node))
+			return (struct set_plan){SET_WAIT_OWN_ID, i};
 		if (!has_history(r))
 			continue;
 		if (first != NULL && !node_id_equal(&first->history, &r->history))
