@@ -102,11 +102,11 @@ manual_start(struct cluster *c, enum manual_form form, struct effects *out)
 		take_over(c, out);
 		return MANUAL_STARTED;
 	}
+	bool is_handover = c->facts->from_primary && form == MANUAL_FORCE;
 	enum failover_cause by_user = form == MANUAL_FORCE ? FAILOVER_FORCED : FAILOVER_MANUAL;
 	c->manual = (struct manual){.state = MANUAL_IDLE,
 				    .deadline_ms = c->now_ms + c->config.manual_failover_timeout_ms,
-				    .cause = c->facts->from_primary ? FAILOVER_SHUTDOWN_HANDOVER
-								    : by_user,
+				    .cause = is_handover ? FAILOVER_SHUTDOWN_HANDOVER : by_user,
 				    .replica = NODE_NONE};
 	enter(c, form == MANUAL_FORCE ? MANUAL_WAIT_VOTERS : MANUAL_WAIT_OFFSET);
 	if (form == MANUAL_FORCE && can_be_answered(c))
