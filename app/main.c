@@ -160,7 +160,8 @@ start_device(const struct config *config, const struct port_device *device,
 		return port_start(port, device->id, plan, CHUNK_PRIVATE_SIZE, error);
 	if (!bind_resolve(config->bind, &shared.addresses.bind, error, ERROR_MAX))
 		return -EINVAL;
-	config_listening_ports(config, config_bus_port(config), plan->data_lcores, ports);
+	config_listening_ports(config, config_bus_port(config), config_sentinel_port(config),
+			       plan->data_lcores, ports);
 	return port_start_shared(port, &shared, plan, CHUNK_PRIVATE_SIZE, error);
 }
 

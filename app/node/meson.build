@@ -1,5 +1,6 @@
 subdir('requests')
 subdir('cluster')
+subdir('sentinel')
 subdir('wire')
 subdir('loop')
 subdir('keeper')

@@ -17,6 +17,7 @@ fuzz_targets = [ # name, dependency by name of variable, changes of each seed in
   ['bus', 'proto_dep', '100'],
   ['cluster', 'cluster_dep', '20'],
   ['gate', 'node_cluster_dep', '20'],
+  ['sentinel', 'sentinel_session_dep', '500'],
   ['options', 'proto_dep', '500'],
   ['config', 'cmd_dep', '100'],
   ['acl', 'cmd_dep', '100'],
@@ -43,7 +44,7 @@ endif
 
 foreach target : fuzz_targets
   name = target[0]
-  if target[1] in ['tcp_dep', 'tls_session_dep', 'node_cluster_dep'] and not dpdk.found()
+  if target[1] in ['tcp_dep', 'tls_session_dep', 'node_cluster_dep', 'sentinel_session_dep'] and not dpdk.found()
     continue
   endif
   sources = files('fuzz_' + name + '.c')

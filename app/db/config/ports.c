@@ -17,8 +17,8 @@ config_replica_port(const struct config *config)
 	return config->tls_replication && config->tls_port != 0 ? config->tls_port : config->port;
 }
 
-static uint16_t
-cluster_client_port(const struct config *config)
+uint16_t
+config_cluster_client_port(const struct config *config)
 {
 	return config->tls_cluster ? config->tls_port : config->port;
 }
@@ -30,14 +30,30 @@ config_bus_port(const struct config *config)
 		return 0;
 	if (config->cluster_port != 0)
 		return config->cluster_port;
-	return (uint16_t)(cluster_client_port(config) + CONFIG_BUS_PORT_OFFSET);
+	return (uint16_t)(config_cluster_client_port(config) + CONFIG_BUS_PORT_OFFSET);
+}
+
+static int64_t
+wanted_sentinel_port(const struct config *config)
+{
+	if (!replica_set_exists(&config->replica_set))
+		return 0;
+	return config->sentinel_port >= 0
+		       ? config->sentinel_port
+		       : config_cluster_client_port(config) + CONFIG_SENTINEL_PORT_OFFSET;
+}
+
+uint16_t
+config_sentinel_port(const struct config *config)
+{
+	return (uint16_t)wanted_sentinel_port(config);
 }
 
 void
-config_listening_ports(const struct config *config, uint16_t bus_port, unsigned data_lcores,
-		       uint16_t ports[CONFIG_PORTS_MAX])
+config_listening_ports(const struct config *config, uint16_t bus_port, uint16_t sentinel_port,
+		       unsigned data_lcores, uint16_t ports[CONFIG_PORTS_MAX])
 {
-	const uint16_t single[] = {config->port, config->tls_port, bus_port};
+	const uint16_t single[] = {config->port, config->tls_port, bus_port, sentinel_port};
 	for (size_t i = 0; i < sizeof(single) / sizeof(single[0]); i++)
 		if (single[i] != 0)
 			*ports++ = single[i];
@@ -86,7 +102,7 @@ config_refuse_ports(const struct config *config, uint16_t bus_port)
 {
 	if (config->port != 0 && config->port == config->tls_port)
 		return "port and tls-port are the same: change one, or use port 0 for TLS only";
-	if (config->cluster_enabled && cluster_client_port(config) == 0)
+	if (config->cluster_enabled && config_cluster_client_port(config) == 0)
 		return config->tls_cluster
 			       ? "tls-cluster needs a TLS port for clients: set tls-port"
 			       : "a cluster node with port 0 needs tls-cluster yes and a tls-port";
@@ -96,14 +112,31 @@ config_refuse_ports(const struct config *config, uint16_t bus_port)
 	return refuse_lcore_ports(config, bus_port);
 }
 
+static const char *
+refuse_sentinel_port(const struct config *config)
+{
+	int64_t port = wanted_sentinel_port(config);
+	if (config->sentinel_port > 0 && port == 0)
+		return "sentinel-port needs replica-set: add that line, or remove sentinel-port";
+	if (port > UINT16_MAX)
+		return "the sentinel port is port + 20000: use a port up to 45535, or set "
+		       "sentinel-port";
+	if (port != 0 &&
+	    (port == config->port || port == config->tls_port || port == config_bus_port(config)))
+		return "the sentinel port must differ from port, tls-port and cluster-port: set "
+		       "sentinel-port";
+	return NULL;
+}
+
 const char *
 config_refuse_ports_at_start(const struct config *config)
 {
 	if (config_main_port(config) == 0 && config->unixsocket[0] == '\0')
 		return "Configured to not listen anywhere: set port, tls-port or unixsocket";
 	if (config->cluster_enabled && config->cluster_port == 0 &&
-	    cluster_client_port(config) > UINT16_MAX - CONFIG_BUS_PORT_OFFSET)
+	    config_cluster_client_port(config) > UINT16_MAX - CONFIG_BUS_PORT_OFFSET)
 		return "the cluster bus uses port + 10000: use a port up to 55535, or set "
 		       "cluster-port";
-	return config_refuse_ports(config, config_bus_port(config));
+	const char *why = config_refuse_ports(config, config_bus_port(config));
+	return why != NULL ? why : refuse_sentinel_port(config);
 }

@@ -181,7 +181,8 @@ place_socket(struct socket_table *table, const struct socket_listener *listener,
 	if (listener->spreads)
 		table->turn = table->turn->next;
 	struct socket_table *to = listener->spreads ? table->turn : table;
-	struct socket_place *place = fd < table->fd_limit ? take_place(to) : NULL;
+	struct socket_place *place =
+		fd < table->fd_limit - listener->fds_left ? take_place(to) : NULL;
 	if (place == NULL) {
 		counter_add(&table->refused, 1);
 		if (table->refusal != NULL)

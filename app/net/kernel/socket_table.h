@@ -37,6 +37,7 @@ struct socket_listener {
 	struct address address;
 	uint16_t port; /* 0: it is the Unix socket */
 	bool spreads;  /* its sockets go to all tables of the ring in turn */
+	int fds_left;  /* its sockets leave so many descriptors below the table's fd_limit */
 };
 
 /* These apply to new TCP connections. */

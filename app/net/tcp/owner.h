@@ -2,7 +2,7 @@
  * its addresses and ports.
  *
  *     TCP to or from the bus: local port is bus_port or    0, the control lcore
- *       at least OWNER_CONTROL_PORT
+ *       at least OWNER_CONTROL_PORT; TCP to sentinel_port
  *     TCP to lcore_port + i                                data lcore 1 + i
  *     any other TCP segment                                1 + Toeplitz(4-tuple) % data_count;
  *                                                          of the hash as many bits as choose
@@ -30,9 +30,10 @@ struct owner_map {
 	unsigned data_count;
 	uint16_t rss_table;             /* entries of the port's table; 0: it has none */
 	uint16_t client_port, tls_port; /* at the start; they may be above OWNER_CONTROL_PORT */
-	uint16_t lcore_port;  /* the first data lcore's, the others follow; 0: they have none */
-	uint16_t bus_port;    /* 0: no cluster, nothing is control's */
-	bool kernel_connects; /* so control needs no source ports */
+	uint16_t lcore_port;    /* the first data lcore's, the others follow; 0: they have none */
+	uint16_t bus_port;      /* 0: no cluster, nothing is control's */
+	uint16_t sentinel_port; /* 0: none */
+	bool kernel_connects;   /* so control needs no source ports */
 };
 
 static inline bool
@@ -40,6 +41,7 @@ owner_is_control(const struct owner_map *map, uint16_t local_port)
 {
 	return map->bus_port != 0 &&
 	       (local_port == map->bus_port ||
+		(local_port == map->sentinel_port && local_port != 0) ||
 		(local_port >= OWNER_CONTROL_PORT && !map->kernel_connects &&
 		 local_port != map->client_port && local_port != map->tls_port));
 }

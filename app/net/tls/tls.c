@@ -487,9 +487,12 @@ on_secure(struct layer_provider *provider, struct conn *lower, const struct span
 		counter_add(&tls->counters.failed[TLS_FAILED_NO_MEMORY], 1);
 		return NULL;
 	}
+	enum tls_role accepts = conn_head(lower)->local_port == tls->of.client_port
+					? TLS_ACCEPTS_CLIENT
+					: tls->of.accepts;
 	*c = (struct tls_conn){.layer.provider = provider,
 			       .state = host != NULL ? TLS_CONNECTING : TLS_HANDSHAKE,
-			       .role = (uint8_t)(host != NULL ? TLS_CONNECTS : tls->of.accepts),
+			       .role = (uint8_t)(host != NULL ? TLS_CONNECTS : accepts),
 			       .left_us = UINT64_MAX,
 			       .peer = conn_head(lower)->remote_address,
 			       .peer_port = conn_head(lower)->remote_port};

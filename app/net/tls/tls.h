@@ -40,7 +40,8 @@ struct tls_options {
 	struct allocator *allocator; /* the lcore's */
 	struct tls_context *context;
 	enum tls_role accepts;
-	struct idle *idle; /* the lcore's; NULL: it never sleeps */
+	uint16_t client_port; /* accepts clients in any case; 0: there is none */
+	struct idle *idle;    /* the lcore's; NULL: it never sleeps */
 };
 
 struct tls_figures {

@@ -704,12 +704,16 @@ settle(struct bus *bus)
 void
 bus_ready(struct bus *bus, uint64_t now_us)
 {
+	const struct bus_guest *guest = &bus->of.guest;
 	struct conn *conn;
 	bus->now_us = now_us;
 	gate_begin_round(bus->of.gate, now_us / 1000);
 	read_waiting_links(bus);
 	while ((conn = stack_next_ready(bus->of.stack)) != NULL)
-		ready_conn(bus, conn);
+		if (guest->port != 0 && conn_head(conn)->local_port == guest->port)
+			guest->notice(guest->owner, conn, now_us);
+		else
+			ready_conn(bus, conn);
 	resume_link(bus);
 	if (!bus->holds_messages)
 		send_messages(bus);

@@ -83,7 +83,15 @@ struct bus_counters {
 		messages_not_taken; /* received, but there is no memory for so long a frame */
 };
 
+/* Another user of the stack. bus_ready() passes the connections of its port on to it. */
+struct bus_guest {
+	uint16_t port; /* 0: there is none */
+	void (*notice)(void *owner, struct conn *conn, uint64_t now_us);
+	void *owner;
+};
+
 struct bus_options {
+	struct bus_guest guest;
 	struct stack *stack;
 	struct allocator *allocator;
 	struct gate *gate;

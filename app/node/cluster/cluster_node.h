@@ -95,6 +95,7 @@ struct cluster_node_options {
 	const struct clock *clock;
 	struct stack *stack; /* listens on the bus port */
 	struct idle *idle;   /* the control lcore's */
+	struct bus_guest guest;
 	struct repl_facts *facts;
 	struct peers *peers; /* is kept up to date; may be NULL */
 	struct node_logins *logins;

@@ -27,6 +27,7 @@
 #include "app/net/port/port.h"
 #include "app/node/loop/data.h"
 #include "app/node/loop/node.h"
+#include "app/node/sentinel/port.h"
 #include "app/sys/process/service.h"
 #include "app/sys/process/stopping.h"
 #include "app/sys/threads/crash.h"
@@ -391,6 +392,8 @@ turn_stack(struct local_node *node, uint64_t now_us)
 		stop(node);
 	}
 	control_calls_turn(&node->control_calls, now_us);
+	if (node->sentinel != NULL)
+		sentinel_port_turn(node->sentinel, now_us);
 	return transmit(node, now_us) || received > 0;
 }
 
@@ -425,6 +428,7 @@ work_is_waiting(void *control_node)
 {
 	const struct local_node *node = control_node;
 	return mail_waiting(node->mailboxes, 0) || rewrite_waiting(&node->rewrite) ||
+	       (node->sentinel != NULL && sentinel_port_has_work(node->sentinel)) ||
 	       (node->control_stack != NULL &&
 		(wire_waiting(&node->wire, 0) || stack_is_rung(node->control_stack) ||
 		 cluster_node_waiting(node->cluster) ||

@@ -135,6 +135,8 @@ struct wanted {
 	struct socket_table *sockets;
 	const struct bind_list *bind;
 	uint16_t ports[LCORE_PORTS]; /* 0: none. The first belongs to this lcore alone */
+	bool spreads;                /* the connections of the other ports */
+	int fds_left;                /* by those, as in struct socket_listener */
 	int filter; /* takes the SYNs for XDP; -1: the connections stay in the kernel */
 };
 
@@ -142,13 +144,18 @@ static struct wanted
 wanted_of(struct local_node *node, unsigned lcore, const struct config *config,
 	  const struct bind_list *bind)
 {
-	struct wanted wanted = {kernel_conns_table(node->listeners.kernel.conns[lcore]), bind, {0}};
+	struct wanted wanted = {.sockets = kernel_conns_table(node->listeners.kernel.conns[lcore]),
+				.bind = bind,
+				.spreads = lcore != 0};
 	wanted.filter =
 		lcore != 0 && node->port->xdp != NULL ? node->port->xdp->program.filter : -1;
-	if (lcore == 0)
+	if (lcore == 0) {
 		wanted.ports[0] = node->wire.owners.bus_port;
-	else if (config->lcore_port != 0)
+		wanted.ports[1] = node->wire.owners.sentinel_port;
+		wanted.fds_left = fd_limit(node, 1) - fd_limit(node, 2);
+	} else if (config->lcore_port != 0) {
 		wanted.ports[0] = (uint16_t)(config->lcore_port + lcore - 1);
+	}
 	if (lcore == 1) {
 		wanted.ports[1] = config->port;
 		wanted.ports[2] = config->tls_port;
@@ -219,7 +226,8 @@ open_port(const struct config *config, const struct wanted *wanted, unsigned ind
 	for (unsigned i = 0; i < wanted->bind->count; i++) {
 		struct socket_listener l = {.address = wanted->bind->words[i].address,
 					    .port = wanted->ports[index],
-					    .spreads = index > 0};
+					    .spreads = index > 0 && wanted->spreads,
+					    .fds_left = index > 0 ? wanted->fds_left : 0};
 		if (l.port == 0 || has_listener(wanted->sockets, &l))
 			continue;
 		int rc = open_listener(config, wanted, &l, &wanted->bind->words[i]);
@@ -309,6 +317,8 @@ give_up_port(const struct config *config, uint16_t port, char *error, size_t siz
 {
 	const char *kind = port == config->tls_port ? "tls" : "tcp";
 	size_t used = strlen(error);
+	if (port == config_sentinel_port(config))
+		kind = "sentinel-port";
 	snprintf(error + used, size - used, ". Failed listening on port %u (%s), aborting.", port,
 		 port == config_bus_port(config) ? "cluster" : kind);
 	return false;

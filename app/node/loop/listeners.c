@@ -118,6 +118,7 @@ create_tls(struct local_node *node)
 	options.allocator = &l->bus_allocator;
 	options.idle = &node->control_idle;
 	options.accepts = TLS_ACCEPTS_NODE;
+	options.client_port = node->wire.owners.sentinel_port;
 	l->tls[0] = tls_create(&options);
 	return l->tls[0] != NULL;
 }
@@ -171,6 +172,10 @@ static const char *
 refuse_ports(const struct owner_map *owners, const struct config *config)
 {
 	const char *why = config_refuse_ports(config, owners->bus_port);
+	uint16_t sentinel = owners->sentinel_port;
+	if (why == NULL && sentinel != 0 &&
+	    (config->port == sentinel || config->tls_port == sentinel))
+		why = "that is the sentinel port: choose another one";
 	if (why == NULL &&
 	    (owner_is_control(owners, config->port) || owner_is_control(owners, config->tls_port)))
 		why = "the cluster bus uses the ports above 57343: choose a lower one, or restart";
@@ -203,7 +208,8 @@ try_change(struct data_lcore *d, const struct session *session, const struct con
 	char error[TLS_ERROR_MAX], port_error[PORT_ERROR_MAX];
 	uint16_t ports[CONFIG_PORTS_MAX];
 	const char *why = refuse_ports(&node->wire.owners, changed);
-	config_listening_ports(changed, node->wire.owners.bus_port, node->data_count, ports);
+	config_listening_ports(changed, node->wire.owners.bus_port, node->wire.owners.sentinel_port,
+			       node->data_count, ports);
 	if (why == NULL && !port_claim(node->port, ports, port_error))
 		why = port_error;
 	if (why != NULL) {
@@ -243,8 +249,11 @@ listeners_open(struct local_node *node, char *error, size_t size)
 	open_client_ports(node, config);
 	for (unsigned i = 0; i < node->data_count && config->lcore_port != 0; i++)
 		listen_on(node->data[i]->stack, (uint16_t)(config->lcore_port + i), false);
-	if (node->control_stack != NULL)
+	if (node->control_stack != NULL) {
 		listen_on(node->control_stack, node->wire.owners.bus_port, config->tls_cluster);
+		listen_on(node->control_stack, node->wire.owners.sentinel_port,
+			  config->tls_cluster);
+	}
 	listeners_follow_bus(node);
 	return kernel_ports_open(node, &bind, error, size) ? 0 : -EINVAL;
 }
@@ -332,6 +341,9 @@ listeners_follow_bus(struct local_node *node)
 		return;
 	stack_bind(node->control_stack, node->listeners.families);
 	stack_secure(node->control_stack, node->wire.owners.bus_port, node->config->tls_cluster);
+	if (node->wire.owners.sentinel_port != 0)
+		stack_secure(node->control_stack, node->wire.owners.sentinel_port,
+			     node->config->tls_cluster);
 }
 
 void

@@ -1,7 +1,7 @@
 /* app/node/loop/listeners.h - where a node listens: its ports, their TLS, and the kernel's sockets.
  *
  * CONFIG SET can change bind, the ports for clients, and all TLS settings. Connections that exist
- * are not affected. The cluster bus keeps the port that it started with.
+ * are not affected. The cluster bus and the sentinel port keep the ports that they started with.
  */
 #pragma once
 #include <stdatomic.h>
@@ -41,7 +41,7 @@ const char *listeners_reconfigure(void *data_lcore, const struct call *call,
 				  const struct config *changed);
 /* This is lcore_hooks.awaits_files. */
 bool listeners_await_files(void *data_lcore, const struct call *call);
-/* Applies bind and tls-cluster to the bus. The control lcore calls it after CONFIG SET. */
+/* Applies bind and tls-cluster to the ports of the control lcore, which calls it after CONFIG SET. */
 void listeners_follow_bus(struct local_node *node);
 /* Appends the lines of INFO dpdk. Any lcore may call it. */
 void listeners_info(const struct listeners *listeners, struct text *t);

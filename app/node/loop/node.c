@@ -26,6 +26,7 @@
 #include "app/node/loop/control.h"
 #include "app/node/loop/data.h"
 #include "app/node/requests/post.h"
+#include "app/node/sentinel/port.h"
 #include "app/sys/memory/arena.h"
 #include "app/sys/memory/mapping.h"
 #include "app/sys/memory/shared.h"
@@ -538,6 +539,30 @@ open_migration(struct local_node *node)
 	return migration_open(node->migration);
 }
 
+static void
+pass_to_sentinel(void *local_node, struct conn *conn, uint64_t now_us)
+{
+	sentinel_port_notice(((struct local_node *)local_node)->sentinel, conn, now_us);
+}
+
+static int
+create_sentinel(struct local_node *node)
+{
+	node->sentinel = sentinel_port_create(&(struct sentinel_port_options){
+		.config = node->config,
+		.version = POLLIS_VERSION,
+		.port = node->wire.owners.sentinel_port,
+		.settle_ms = SET_CATCH_UP_US / 1000,
+		.stack = node->control_stack,
+		.cluster = node->cluster,
+		.hooks = control_calls_hooks(&node->control_calls),
+		.logins = &node->group.logins,
+		.lease_until_us = &node->repl->fences.lease_until_us,
+		.is_leaving = &node->group.shutting_down,
+	});
+	return node->sentinel != NULL ? 0 : -ENOMEM;
+}
+
 static int
 create_cluster(struct local_node *node, char error[NODE_ERROR_MAX])
 {
@@ -554,6 +579,7 @@ create_cluster(struct local_node *node, char error[NODE_ERROR_MAX])
 		.clock = &node->clock,
 		.stack = node->control_stack,
 		.idle = &node->control_idle,
+		.guest = {node->wire.owners.sentinel_port, pass_to_sentinel, node},
 		.facts = &node->repl_facts,
 		.peers = &node->migration->peers,
 		.logins = &node->group.logins,
@@ -663,6 +689,7 @@ node_create(struct local_node *node, struct config *config, struct port *port,
 				   .tls_port = config->tls_port,
 				   .lcore_port = config->lcore_port,
 				   .bus_port = config_bus_port(config),
+				   .sentinel_port = config_sentinel_port(config),
 				   .kernel_connects = port->uses_kernel};
 	if (!rewrite_open(&node->rewrite, config, node->mailboxes, &node->control_idle))
 		return -errno;
@@ -685,6 +712,8 @@ node_create(struct local_node *node, struct config *config, struct port *port,
 		rc = create_cluster(node, error);
 	else if (rc == 0)
 		repl_follow(node->repl);
+	if (rc == 0 && owners.sentinel_port != 0)
+		rc = create_sentinel(node);
 	if (rc == 0)
 		rc = open_file(node, error);
 	return rc;
@@ -818,6 +847,7 @@ node_destroy(struct local_node *node)
 	rewrite_close(&node->rewrite);
 	if (node->control_stack != NULL) /* it gives the bus back the frames that wait in it */
 		stack_destroy(node->control_stack);
+	sentinel_port_destroy(node->sentinel);
 	cluster_node_destroy(node->cluster);
 	control_calls_close(&node->control_calls);
 	wire_close(&node->wire);

@@ -28,6 +28,7 @@
 
 #define NODE_ERROR_MAX 256
 
+struct sentinel_port;
 struct service; /* app/sys/process/service.h */
 
 /* What the control lcore last saw of each data lcore, for watchdog-period. */
@@ -76,6 +77,7 @@ struct local_node {
 	struct cluster_node *cluster; /* NULL: no cluster */
 	uint64_t bus_burst_us;        /* when that stack last sent a full burst */
 	struct notice_token token;
+	struct sentinel_port *sentinel; /* NULL: the node has none */
 	struct control_calls control_calls;
 	struct rewrite rewrite;
 	struct repl_facts repl_facts;

@@ -42,6 +42,7 @@ footprint_of(const struct config *config)
 		add_port(&footprint, config->tls_port);
 		add_port(&footprint, config->lcore_port);
 		add_port(&footprint, config_bus_port(config));
+		add_port(&footprint, config_sentinel_port(config));
 	}
 	add_file(&footprint, config->dir, config->unixsocket);
 	add_file(&footprint, config->dir, config->pidfile);

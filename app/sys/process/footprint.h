@@ -8,7 +8,7 @@
 #include <stdint.h>
 #include <sys/types.h>
 
-#define FOOTPRINT_MARKS_MAX 8
+#define FOOTPRINT_MARKS_MAX 9
 
 struct config;
 

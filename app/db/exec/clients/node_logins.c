@@ -16,8 +16,10 @@ node_logins_init(struct node_logins *logins, const struct acl_users *users,
 		.users = users,
 		.meet_row = acl_find_command(catalog, SPAN("cluster|meet")),
 		.psync_row = acl_find_command(catalog, SPAN("psync")),
+		.failover_row = acl_find_command(catalog, SPAN("cluster|failover")),
 	};
 	ASSERT(logins->meet_row != ACL_NO_ROW && logins->psync_row != ACL_NO_ROW);
+	ASSERT(logins->failover_row != ACL_NO_ROW);
 }
 
 void
@@ -85,6 +87,17 @@ node_logins_admit_replica(const struct node_logins *logins, const struct config 
 	if (user->nopass)
 		return names_user || password.len == 0;
 	return password.len > 0 && acl_user_accepts(user, password);
+}
+
+bool
+node_logins_may_fail_over(const struct node_logins *logins, struct span name, struct span password,
+			  bool is_protected)
+{
+	const struct acl_user *first = acl_users_find(logins->users, ACL_DEFAULT_USER);
+	const struct acl_user *user = name.len > 0 ? acl_users_find(logins->users, name) : first;
+	if (user == NULL || !may_run(user, logins->failover_row) || (is_protected && first->nopass))
+		return false;
+	return user->nopass || (name.len > 0 && acl_user_accepts(user, password));
 }
 
 void

@@ -19,7 +19,7 @@ struct config;
 
 struct node_logins {
 	const struct acl_users *users;
-	unsigned meet_row, psync_row;
+	unsigned meet_row, psync_row, failover_row;
 	_Atomic bool is_locked;
 };
 
@@ -38,5 +38,9 @@ bool node_logins_user_counts(const struct node_logins *logins, struct span name)
 bool node_logins_accept(const struct node_logins *logins, const struct bus_login *login);
 /* Returns whether a replica could sync from this node if it had the login of this configuration. */
 bool node_logins_admit_replica(const struct node_logins *logins, const struct config *config);
+/* Returns whether a client with this login may run CLUSTER FAILOVER. name is empty if it has sent
+ * none. is_protected: protected mode applies to the client, unless the default user has a password. */
+bool node_logins_may_fail_over(const struct node_logins *logins, struct span name,
+			       struct span password, bool is_protected);
 /* Adds the hashes of the users that count, as many as fit. They are valid until the unlock. */
 void node_logins_add_hashes(const struct node_logins *logins, struct bus_proof *proof);
