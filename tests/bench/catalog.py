@@ -32,6 +32,7 @@ BENCHMARKS = {
     "one-writer": Benchmark("one_writer", "one client with the append-only file, on the same wire"),
     "production": Benchmark("production", "the cost of a deployment's settings", "release", "--long"),
     "quick-failover": Benchmark("quick_failover", "the gap after a crash or a lost host", "release", "--long"),
+    "sentinel": Benchmark("sentinel", "a replica set: the gap of each Sentinel client, beside Valkey's sentinels", "release", "--long"),
     "shapes": Benchmark("shapes", "the CPU time of commands, saves and loads", "release", "--long"),
     "shard-timeout": Benchmark("shard_soak", "false elections with cluster-shard-timeout", "node"),
     "stalls": Benchmark("stalls", "the longest wait of a small GET beside large jobs", "release", "--long"),

@@ -23,7 +23,7 @@ def require_library(package: str, *probe: str) -> None:
 
 
 def node_program(source: str) -> list[str]:
-    """The command that runs a source file. Like the next four, it raises Missing."""
+    """The command that runs a source file. Like the next five, it raises Missing."""
     return ["env", f"NODE_PATH={npm_modules()}/node_modules", "node", f"{SOURCES}/{source}"]
 
 
@@ -45,8 +45,17 @@ def ruby_program(source: str) -> list[str]:
     return ["ruby", f"{SOURCES}/{source}"]
 
 
+def redis_client_program(source: str) -> list[str]:
+    """It runs with the gem redis-client, which scripts/lib/newer_clients.py has unpacked."""
+    require("ruby")
+    root = pathlib.Path(CACHE, "platforms", "redis-client")
+    if not (root / "packages").exists():
+        raise Missing("Ruby's redis-client not found: run scripts/install-deps --long")
+    return ["ruby", *(f"-I{folder}" for folder in root.glob("usr/**/gems/*/lib")), f"{SOURCES}/{source}"]
+
+
 def go_program(source: str, folder: str) -> list[str]:
-    """Compiles the source into folder, with what scripts/lib/go_redis.py has unpacked."""
+    """Compiles the source into folder, with what scripts/lib/newer_clients.py has unpacked."""
     compiler, library = f"{CACHE}/platforms/go", f"{CACHE}/platforms/go-redis"
     if not all(os.path.exists(f"{root}/packages") for root in (compiler, library)):
         raise Missing("go-redis not found: run scripts/install-deps --long")

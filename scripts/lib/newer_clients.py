@@ -1,4 +1,5 @@
-"""Unpacks go-redis and a compiler for it from a newer Debian, because Debian 12 has only version 5.
+"""Unpacks client libraries from a newer Debian: go-redis with a compiler, of which Debian 12 has only
+version 5, and Ruby's redis-client, which it lacks.
 
 scripts/install-deps --long runs this file. Nothing is installed on the machine.
 """
@@ -20,8 +21,9 @@ def main() -> None:
     try:
         archive.unpacked(COMPILER.name, ["golang-go"], dependencies=True)
         archive.unpacked(LIBRARY.name, PACKAGES, dependencies=False)
+        archive.unpacked("redis-client", ["ruby-redis-client", "ruby-connection-pool"], dependencies=False)
     except Unavailable as error:
-        sys.exit(f"go-redis: {error}")
+        sys.exit(f"client libraries: {error}")
 
 
 if __name__ == "__main__":
