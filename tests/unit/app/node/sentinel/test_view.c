@@ -58,7 +58,7 @@ elect(uint32_t primary)
 static void
 fresh(uint32_t primary)
 {
-	struct cluster_config settings = {.node_timeout_ms = 1000, .port = 6379, .ip = "10.0.0.0"};
+	struct cluster_config settings = {.node_timeout_ms = 1000};
 	free(c);
 	c = cluster_format(aligned_alloc(64, (cluster_size(NODES) + 63) / 64 * 64), NODES,
 			   &settings, 1, 1000);
@@ -67,6 +67,8 @@ fresh(uint32_t primary)
 		.name = "shop", .port_offset = 20000, .down_after_ms = 1000, .settle_ms = 3000};
 	named = (struct sentinel_view){.primary = SENTINEL_NO_MEMBER};
 	c->facts = &facts;
+	snprintf(c->nodes[0].ip, BUS_IP_LEN, "10.0.0.0");
+	c->nodes[0].port = 6379;
 	add_node(1);
 	add_node(2);
 	elect(primary);
