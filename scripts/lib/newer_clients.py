@@ -21,7 +21,7 @@ def main() -> None:
     try:
         archive.unpacked(COMPILER.name, ["golang-go"], dependencies=True)
         archive.unpacked(LIBRARY.name, PACKAGES, dependencies=False)
-        archive.unpacked("redis-client", ["ruby-redis-client", "ruby-connection-pool"], dependencies=False)
+        archive.unpacked("redis-client", ["ruby-redis-client"], dependencies=False)
     except Unavailable as error:
         sys.exit(f"client libraries: {error}")
 

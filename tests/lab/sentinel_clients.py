@@ -11,6 +11,7 @@ from collections.abc import Sequence
 from typing import NamedTuple
 
 from lab.client_programs import go_program, node_program, python_program, redis_client_program, ruby_program
+from lab.expect import check
 from lab.process import Processes
 from lab.replica_set import NAME, PASSWORD
 
@@ -53,6 +54,7 @@ class Writer:
         return [(float(at), int(value)) for at, value in lines]
 
     def has_written_after(self, unix_s: float) -> bool:
+        check(self.process.poll() is None, lambda: f"it has ended: {self.describe()}")
         return any(at > unix_s for at, _ in self.writes()[-1:])
 
     def lost(self) -> int:
