@@ -8,7 +8,7 @@ and all libraries write during the same one, each with a pause of 5 ms between i
   frozen   the primary's host stops, and answers no packet
 
   default  the library's own timeouts
-  connect  a connect timeout of 100 ms
+  connect  a connect timeout of 100 ms; redis-py also tries each sentinel only once
   both     that, and a timeout of 500 ms for replies
 
 The host that fails is the first in each client's list of sentinels, which is the worst place.
@@ -94,7 +94,7 @@ def fail_over(case: Case, commands: Mapping[str, Sequence[str]]) -> dict[tuple[s
             writers = {(timeouts, library): Writer(programs, f"{library}-{timeouts}", argv, settings._replace(
                 connect_ms=TIMEOUTS[timeouts][0], reply_ms=TIMEOUTS[timeouts][1]))
                 for timeouts in FAULTS[case.fault] for library, argv in commands.items()}
-            wait_until(lambda: all_write_after(0), lambda: f"all libraries write: {[w.describe() for w in writers.values()]}", 60)
+            wait_until(lambda: all_write_after(0), lambda: f"all libraries write: {[w.describe() for w in writers.values() if not w.writes()]}", 60)
             time.sleep(0.5)
             struck_s = time.time()
             if case.fault == "kill":
