@@ -213,8 +213,8 @@ command_failover(struct request *r)
 	};
 	/* clang-format on */
 	enum manual_form form = MANUAL_DEFAULT;
-	/* A primary names one of the replicas that read its stream: with FORCE when it shuts down, as
-	 * Valkey does, and without for SENTINEL FAILOVER. */
+	/* A primary names one of the replicas that read its stream: with FORCE when it shuts down,
+	 * as Valkey does, and without for SENTINEL FAILOVER. */
 	bool names =
 		r->facts->from_primary && r->argc >= 4 && request_is(r, r->argc - 2, "replicaid");
 	uint32_t argc = names ? r->argc - 2 : r->argc;

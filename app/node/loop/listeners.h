@@ -41,7 +41,7 @@ const char *listeners_reconfigure(void *data_lcore, const struct call *call,
 				  const struct config *changed);
 /* This is lcore_hooks.awaits_files. */
 bool listeners_await_files(void *data_lcore, const struct call *call);
-/* Applies bind and tls-cluster to the ports of the control lcore, which calls it after CONFIG SET. */
+/* Applies bind and tls-cluster to the control lcore's ports. It calls this after CONFIG SET. */
 void listeners_follow_bus(struct local_node *node);
 /* Appends the lines of INFO dpdk. Any lcore may call it. */
 void listeners_info(const struct listeners *listeners, struct text *t);

@@ -14,7 +14,8 @@ function ioredis() {
 
 async function nodeRedis() {
 	const connecting = connect_ms ? { connectTimeout: connect_ms } : {};
-	const socket = { ...connecting, ...(reply_ms && { socketTimeout: reply_ms }) };
+	// Its default strategy does not reconnect after socketTimeout.
+	const socket = { ...connecting, ...(reply_ms && { socketTimeout: reply_ms, reconnectStrategy: pause_ms }) };
 	const client = name
 		? library.createSentinel({
 			name,

@@ -39,7 +39,7 @@ bool node_logins_accept(const struct node_logins *logins, const struct bus_login
 /* Returns whether a replica could sync from this node if it had the login of this configuration. */
 bool node_logins_admit_replica(const struct node_logins *logins, const struct config *config);
 /* Returns whether a client with this login may run CLUSTER FAILOVER. name is empty if it has sent
- * none. is_protected: protected mode applies to the client, unless the default user has a password. */
+ * none. is_protected: protected mode refuses it unless the default user has a password. */
 bool node_logins_may_fail_over(const struct node_logins *logins, struct span name,
 			       struct span password, bool is_protected);
 /* Adds the hashes of the users that count, as many as fit. They are valid until the unlock. */
