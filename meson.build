@@ -97,7 +97,7 @@ subdir('proto')
 subdir('cluster')
 subdir('app/db')
 
-dpdk = dependency('libdpdk', include_type: 'system', required: get_option('dpdk'))
+dpdk = dependency('libdpdk', version: '>=22.11', include_type: 'system', required: get_option('dpdk'))
 if dpdk.found()
   jemalloc = dependency('jemalloc')
   subdir('app')

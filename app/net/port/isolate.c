@@ -54,8 +54,8 @@ isolate_take(uint16_t port_id, const struct port_plan *plan, const uint8_t mac[6
 	     char error[ISOLATE_ERROR_MAX])
 {
 	struct rte_flow_item_eth ours = {0}, whole = {0};
-	memcpy(ours.dst.addr_bytes, mac, sizeof(ours.dst.addr_bytes));
-	memset(whole.dst.addr_bytes, 0xff, sizeof(whole.dst.addr_bytes));
+	memcpy(ours.hdr.dst_addr.addr_bytes, mac, sizeof(ours.hdr.dst_addr.addr_bytes));
+	memset(whole.hdr.dst_addr.addr_bytes, 0xff, sizeof(whole.hdr.dst_addr.addr_bytes));
 	const struct rte_flow_item eth = {RTE_FLOW_ITEM_TYPE_ETH, &ours, NULL, &whole};
 	const struct rte_flow_item any[] = {eth, {.type = RTE_FLOW_ITEM_TYPE_END}};
 	struct rte_flow_item tcp[] = {eth,
@@ -85,6 +85,6 @@ isolate_take(uint16_t port_id, const struct port_plan *plan, const uint8_t mac[6
 	if (rc == 0)
 		log_notice("port %u: receives frames for " RTE_ETHER_ADDR_PRT_FMT
 			   ", other frames go to the kernel",
-			   port_id, RTE_ETHER_ADDR_BYTES(&ours.dst));
+			   port_id, RTE_ETHER_ADDR_BYTES(&ours.hdr.dst_addr));
 	return rc;
 }

@@ -9,6 +9,7 @@
 #include <string.h>
 
 #include <rte_cycles.h>
+#include <rte_dev.h>
 #include <rte_errno.h>
 #include <rte_flow.h>
 #include <rte_mbuf.h>
@@ -34,17 +35,20 @@
 #define CONTROL_SIZE (RTE_PKTMBUF_HEADROOM + 256)              /* for ARP, RST and pure ACK */
 #define LINK_WAIT_MS 3000
 #define FLUSH_TRIES  100
+#define START_TRIES  100
+#define START_GAP_US 10000
 
 /* Writes the names of all ports, each behind a blank. */
 static void
 list_ports(char names[PORT_ERROR_MAX])
 {
-	char name[RTE_ETH_NAME_MAX_LEN];
+	struct rte_eth_dev_info info;
 	names[0] = '\0';
 	for (uint16_t id = 0; id < RTE_MAX_ETHPORTS; id++) {
 		size_t len = strlen(names);
-		if (rte_eth_dev_is_valid_port(id) && rte_eth_dev_get_name_by_port(id, name) == 0)
-			snprintf(names + len, PORT_ERROR_MAX - len, " %s", name);
+		if (rte_eth_dev_is_valid_port(id) && rte_eth_dev_info_get(id, &info) == 0)
+			snprintf(names + len, PORT_ERROR_MAX - len, " %s",
+				 rte_dev_name(info.device));
 	}
 }
 
@@ -173,12 +177,24 @@ set_up_queues(struct port *port)
 	int rc = rte_eth_dev_info_get(port->id, &info);
 	if (rc == 0 && plan->queues > 1)
 		info.default_rxconf.rx_drop_en = 1;
-	for (uint16_t q = 0; q < plan->queues && rc == 0; q++) {
+	/* rte_ethdev.h prescribes this order. */
+	for (uint16_t q = 0; q < plan->queues && rc == 0; q++)
+		rc = set_up_tx_queue(port, q, info.default_txconf);
+	for (uint16_t q = 0; q < plan->queues && rc == 0; q++)
 		rc = rte_eth_rx_queue_setup(port->id, q, plan->rx_descriptors,
 					    (unsigned)port->socket_id, &info.default_rxconf,
 					    port->data_pool);
-		if (rc == 0)
-			rc = set_up_tx_queue(port, q, info.default_txconf);
+	return rc;
+}
+
+/* With -EAGAIN a driver asks for another attempt, and has not refused the configuration. */
+static int
+start_device(uint16_t port_id)
+{
+	int rc = rte_eth_dev_start(port_id);
+	for (unsigned tries = 1; rc == -EAGAIN && tries < START_TRIES; tries++) {
+		rte_delay_us_sleep(START_GAP_US);
+		rc = rte_eth_dev_start(port_id);
 	}
 	return rc;
 }
@@ -207,7 +223,7 @@ configure(struct port *port, uint16_t card_mtu, struct rss *rss)
 	if (rc == 0)
 		rc = set_up_queues(port);
 	if (rc == 0)
-		rc = rte_eth_dev_start(port->id);
+		rc = start_device(port->id);
 	if (rc == 0 && plan->isolated) /* key and queues are in a rule, which cannot be read */
 		rss->result = plan->rss_hf != 0 ? RSS_UNREAD : RSS_OFF;
 	else if (rc == 0)
@@ -311,7 +327,25 @@ join_groups(const struct port *port)
 			    port->id, rte_strerror(-rc));
 }
 
-/* Chooses the node's address, and takes its frames if others are to stay with the kernel. */
+/* A port may drop unicast frames for other addresses than its own, as net_tap does since DPDK
+ * 26.03. A driver without the function usually has no filter. */
+static int
+take_all_addresses(uint16_t port_id, char error[PORT_ERROR_MAX])
+{
+	int rc = rte_eth_promiscuous_enable(port_id);
+	if (rc == 0)
+		return 0;
+	snprintf(error, PORT_ERROR_MAX,
+		 "port %u refuses promiscuous mode (%s), which it needs to receive frames for "
+		 "another MAC address: set mac-apart no in the profile",
+		 port_id, rte_strerror(-rc));
+	if (rc != -ENOTSUP)
+		return rc;
+	log_warning("%s", error);
+	return 0;
+}
+
+/* Chooses the node's address, and makes the port receive the frames for it. */
 static int
 take_address(struct port *port, struct rte_ether_addr mac, char error[PORT_ERROR_MAX])
 {
@@ -327,7 +361,7 @@ take_address(struct port *port, struct rte_ether_addr mac, char error[PORT_ERROR
 		return isolate_take(port->id, &port->plan, port->mac, error);
 	if (!address_is_none(port->plan.ipv6))
 		join_groups(port);
-	return 0;
+	return port->plan.mac_apart ? take_all_addresses(port->id, error) : 0;
 }
 
 static const char *

@@ -27,11 +27,21 @@ port_watch_lose(struct port_watch *watch, enum port_loss loss)
 		atomic_compare_exchange_strong(&watch->loss, &here, loss);
 }
 
+static const enum rte_eth_event_type port_events[] = {
+	RTE_ETH_EVENT_INTR_RMV, RTE_ETH_EVENT_INTR_RESET, RTE_ETH_EVENT_ERR_RECOVERING,
+	RTE_ETH_EVENT_RECOVERY_SUCCESS, RTE_ETH_EVENT_RECOVERY_FAILED};
+
+/* A driver that has recovered by itself need not have kept multicast groups and flow rules, so the
+ * port is restarted as after a reset. After a failed recovery it can only be closed. */
 static int
-on_port_event(uint16_t id, enum rte_eth_event_type type, void *watch, void *unused)
+on_port_event(uint16_t id, enum rte_eth_event_type type, void *port_watch, void *unused)
 {
+	struct port_watch *watch = port_watch;
+	bool is_gone = type == RTE_ETH_EVENT_INTR_RMV || type == RTE_ETH_EVENT_RECOVERY_FAILED;
 	(void)id, (void)unused;
-	port_watch_lose(watch, type == RTE_ETH_EVENT_INTR_RMV ? PORT_REMOVED : PORT_RESET);
+	if (type != RTE_ETH_EVENT_ERR_RECOVERING)
+		port_watch_lose(watch, is_gone ? PORT_REMOVED : PORT_RESET);
+	atomic_store(&watch->recovering, type == RTE_ETH_EVENT_ERR_RECOVERING);
 	return 0;
 }
 
@@ -107,7 +117,12 @@ port_watch_take(struct port_watch *watch, const struct rte_eth_link *link,
 {
 	unsigned news = 0;
 	bool up = link->link_status == RTE_ETH_LINK_UP, was_up = !watch->polled || watch->up;
-	uint64_t ring_full = found_ring_full(watch, stats), drops = ring_full + stats->rx_nombuf;
+	if (stats != NULL) {
+		watch->ring_full = found_ring_full(watch, stats);
+		watch->no_mbuf = stats->rx_nombuf;
+		watch->damaged = stats->ierrors;
+	}
+	uint64_t drops = watch->ring_full + watch->no_mbuf;
 	if (up != was_up)
 		news = up ? PORT_LINK_UP : PORT_LINK_DOWN;
 	if (up && !was_up)
@@ -121,9 +136,6 @@ port_watch_take(struct port_watch *watch, const struct rte_eth_link *link,
 	watch->polled = true;
 	watch->up = up;
 	watch->mbps = up && link->link_speed != RTE_ETH_SPEED_NUM_UNKNOWN ? link->link_speed : 0;
-	watch->ring_full = ring_full;
-	watch->no_mbuf = stats->rx_nombuf;
-	watch->damaged = stats->ierrors;
 	return news;
 }
 
@@ -163,6 +175,19 @@ poll_member(struct port_watch *watch, struct watched_port *member)
 		atomic_fetch_add_explicit(&watch->came_up, 1, memory_order_relaxed);
 }
 
+/* A driver need not have either function. Without the first, link stays as it is. Returns whether
+ * stats was filled in. */
+static bool
+ask_driver(struct port_watch *watch, struct rte_eth_link *link, struct rte_eth_stats *stats)
+{
+	struct rte_eth_link told;
+	for (unsigned i = 1; i < watch->port_count; i++)
+		poll_member(watch, &watch->ports[i]);
+	if (rte_eth_link_get_nowait(watch->id, &told) == 0)
+		*link = told;
+	return rte_eth_stats_get(watch->id, stats) == 0;
+}
+
 static void
 poll_port(struct port_watch *watch, uint64_t now_us)
 {
@@ -175,11 +200,12 @@ poll_port(struct port_watch *watch, uint64_t now_us)
 		watch->probe(watch->device, &link, &stats);
 	if (atomic_load(&watch->loss) != PORT_HERE)
 		return;
-	for (unsigned i = 1; i < watch->port_count; i++)
-		poll_member(watch, &watch->ports[i]);
-	if (watch->probe != NULL || (rte_eth_link_get_nowait(watch->id, &link) == 0 &&
-				     rte_eth_stats_get(watch->id, &stats) == 0))
-		log_news(watch, port_watch_take(watch, &link, &stats, now_us));
+	bool has_stats = watch->probe != NULL;
+	if (atomic_load(&watch->recovering)) /* no function of the driver may be called meanwhile */
+		link.link_status = RTE_ETH_LINK_DOWN;
+	else if (watch->probe == NULL)
+		has_stats = ask_driver(watch, &link, &stats);
+	log_news(watch, port_watch_take(watch, &link, has_stats ? &stats : NULL, now_us));
 }
 
 static void *
@@ -219,8 +245,8 @@ listen_to(struct port_watch *watch, uint16_t id, const struct rte_eth_dev_info *
 	if (port_is_card(info))
 		snprintf(port->card, sizeof(port->card), "%s", rte_dev_name(info->device));
 	pthread_mutex_unlock(&watch->driver);
-	rte_eth_dev_callback_register(id, RTE_ETH_EVENT_INTR_RMV, on_port_event, watch);
-	rte_eth_dev_callback_register(id, RTE_ETH_EVENT_INTR_RESET, on_port_event, watch);
+	for (size_t i = 0; i < RTE_DIM(port_events); i++)
+		rte_eth_dev_callback_register(id, port_events[i], on_port_event, watch);
 	if (port->card[0] != '\0')
 		rte_dev_event_callback_register(port->card, on_card_event, watch);
 }
@@ -263,10 +289,9 @@ port_watch_stop(struct port_watch *watch)
 	if (!watch->started)
 		return;
 	for (struct watched_port *p = watch->ports; p < watch->ports + watch->port_count; p++) {
-		rte_eth_dev_callback_unregister(p->id, RTE_ETH_EVENT_INTR_RMV, on_port_event,
-						watch);
-		rte_eth_dev_callback_unregister(p->id, RTE_ETH_EVENT_INTR_RESET, on_port_event,
-						watch);
+		for (size_t i = 0; i < RTE_DIM(port_events); i++)
+			rte_eth_dev_callback_unregister(p->id, port_events[i], on_port_event,
+							watch);
 		if (p->card[0] != '\0')
 			rte_dev_event_callback_unregister(p->card, on_card_event, watch);
 	}

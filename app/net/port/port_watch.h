@@ -58,6 +58,7 @@ struct port_watch {
 	void *device;
 	bool drops_by_queue;         /* the driver counts a full ring in q_errors, not in imissed */
 	_Atomic enum port_loss loss; /* set by any thread, cleared by control */
+	_Atomic bool recovering;     /* the driver is busy with an error of its device */
 	pthread_t thread;
 	pthread_mutex_t driver; /* held during a poll, and during a restart of the port */
 	pthread_cond_t wake;
@@ -91,7 +92,8 @@ void port_watch_lose(struct port_watch *watch, enum port_loss loss);
 /* A pure function, for once a second. offers and taken count the attempts to send frames that
  * waited, and the frames that the driver took in them. Returns whether the queue hangs. */
 bool port_watch_queue_hangs(struct queue_progress *progress, uint64_t offers, uint64_t taken);
-/* A pure function: takes in what a driver says, and returns a set of enum port_news. */
+/* A pure function: takes in what a driver says, and returns a set of enum port_news. stats is
+ * NULL if it has no counters. */
 unsigned port_watch_take(struct port_watch *watch, const struct rte_eth_link *link,
 			 const struct rte_eth_stats *stats, uint64_t now_us);
 /* Counts how often the link came back, after which we announce our address. For any lcore. */

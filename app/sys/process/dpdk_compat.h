@@ -1,4 +1,4 @@
-/* app/sys/process/dpdk_compat.h - the differences between DPDK 22.11 and 25.11. No other file tests
+/* app/sys/process/dpdk_compat.h - the differences between DPDK 22.11 and 26.07. No other file tests
  * DPDK's version. */
 #pragma once
 #include <rte_version.h>

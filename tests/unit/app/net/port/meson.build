@@ -16,7 +16,7 @@ test('unit/rss',
     c_args: dpdk_args + without_gfni, link_args: between),
   suite: 'unit', protocol: 'exitcode', timeout: 60)
 between = []
-foreach name : ['flow_isolate', 'flow_create', 'eth_dev_start', 'eth_rx_queue_setup']
+foreach name : ['flow_isolate', 'flow_create', 'eth_dev_start', 'eth_rx_queue_setup', 'eth_tx_queue_setup']
   between += '-Wl,--wrap=rte_' + name
 endforeach
 test('unit/port',

@@ -35,6 +35,10 @@ static struct {
 	struct rule rules[4];
 	bool powers_of_two; /* it starts with no other number of queues, as vmxnet3 and ixgbe_vf */
 	uint16_t queues, dropping; /* receive queues, and those of them with rx_drop_en */
+	uint16_t tx_queues;
+	unsigned busy_starts; /* so many more starts give -EAGAIN */
+	bool promiscuous;
+	int promiscuous_error;
 } card;
 
 /* The names are the linker's: --wrap.
@@ -53,11 +57,24 @@ int __real_rte_eth_rx_queue_setup(uint16_t port, uint16_t queue, uint16_t descri
 int __wrap_rte_eth_rx_queue_setup(uint16_t port, uint16_t queue, uint16_t descriptors,
 				  unsigned socket, const struct rte_eth_rxconf *conf,
 				  struct rte_mempool *pool);
+int __real_rte_eth_tx_queue_setup(uint16_t port, uint16_t queue, uint16_t descriptors,
+				  unsigned socket, const struct rte_eth_txconf *conf);
+int __wrap_rte_eth_tx_queue_setup(uint16_t port, uint16_t queue, uint16_t descriptors,
+				  unsigned socket, const struct rte_eth_txconf *conf);
+
+int
+__wrap_rte_eth_tx_queue_setup(uint16_t port, uint16_t queue, uint16_t descriptors, unsigned socket,
+			      const struct rte_eth_txconf *conf)
+{
+	card.tx_queues = queue + 1;
+	return __real_rte_eth_tx_queue_setup(port, queue, descriptors, socket, conf);
+}
 
 int
 __wrap_rte_eth_rx_queue_setup(uint16_t port, uint16_t queue, uint16_t descriptors, unsigned socket,
 			      const struct rte_eth_rxconf *conf, struct rte_mempool *pool)
 {
+	ck_assert_uint_gt(card.tx_queues, queue); /* rte_ethdev.h: transmit queues come first */
 	if (queue == 0)
 		card.queues = card.dropping = 0;
 	card.queues++;
@@ -93,10 +110,11 @@ __wrap_rte_flow_create(uint16_t port, const struct rte_flow_attr *attr,
 	ck_assert(attr->ingress && !attr->egress && !attr->transfer);
 	ck_assert_int_eq(pattern[0].type, RTE_FLOW_ITEM_TYPE_ETH);
 	const struct rte_flow_item_eth *spec = pattern[0].spec, *mask = pattern[0].mask;
-	ck_assert(rte_is_broadcast_ether_addr(&mask->dst) && rte_is_zero_ether_addr(&mask->src));
-	ck_assert_uint_eq(mask->type, 0);
+	ck_assert(rte_is_broadcast_ether_addr(&mask->hdr.dst_addr) &&
+		  rte_is_zero_ether_addr(&mask->hdr.src_addr));
+	ck_assert_uint_eq(mask->hdr.ether_type, 0);
 	rule->priority = attr->priority;
-	rule->mac = spec->dst;
+	rule->mac = spec->hdr.dst_addr;
 	rule->ipv6 = pattern[1].type == RTE_FLOW_ITEM_TYPE_IPV6;
 	rule->tcp = (rule->ipv6 || pattern[1].type == RTE_FLOW_ITEM_TYPE_IPV4) &&
 		    pattern[2].type == RTE_FLOW_ITEM_TYPE_TCP;
@@ -116,6 +134,10 @@ __wrap_rte_flow_create(uint16_t port, const struct rte_flow_attr *attr,
 int
 __wrap_rte_eth_dev_start(uint16_t port)
 {
+	if (card.busy_starts > 0) {
+		card.busy_starts--;
+		return -EAGAIN;
+	}
 	if (card.powers_of_two && !rte_is_power_of_2(card.queues))
 		return -EINVAL;
 	int rc = __real_rte_eth_dev_start(port);
@@ -124,7 +146,17 @@ __wrap_rte_eth_dev_start(uint16_t port)
 }
 /* NOLINTEND(clang-diagnostic-reserved-identifier,readability-identifier-naming) */
 
+/* The linker prefers this to DPDK's function. */
+int
+rte_eth_promiscuous_enable(uint16_t port_id)
+{
+	ck_assert_uint_eq(port_id, PORT);
+	card.promiscuous = card.promiscuous_error == 0;
+	return card.promiscuous_error;
+}
+
 static struct port port;
+static bool mac_apart = true;
 static struct address ipv6; /* the node's */
 
 static int
@@ -135,7 +167,7 @@ start(uint16_t queues, bool isolated, char error[PORT_ERROR_MAX])
 				 .rx_descriptors = 64,
 				 .tx_descriptors = 64,
 				 .mtu = 1500,
-				 .mac_apart = true,
+				 .mac_apart = mac_apart,
 				 .isolated = isolated,
 				 .rss_hf = queues > 1 ? RTE_ETH_RSS_NONFRAG_IPV4_TCP : 0,
 				 .data_mbufs = 1023,
@@ -144,8 +176,8 @@ start(uint16_t queues, bool isolated, char error[PORT_ERROR_MAX])
 	plan.ipv6 = ipv6;
 	if (!address_is_none(ipv6) && queues > 1)
 		plan.rss_hf |= RTE_ETH_RSS_NONFRAG_IPV6_TCP;
-	card.started = card.isolated = false;
-	card.count = 0;
+	card.started = card.isolated = card.promiscuous = false;
+	card.count = card.tx_queues = 0;
 	error[0] = '\0';
 	int rc = port_start(&port, PORT, &plan, 0, error);
 	if (rc == 0)
@@ -205,6 +237,42 @@ START_TEST(a_card_that_refuses_three_queues_gets_two)
 }
 END_TEST
 
+/* rte_eth_dev_start(): "-EAGAIN: If start operation must be retried." */
+START_TEST(a_start_that_must_be_retried_costs_no_queue)
+{
+	char error[PORT_ERROR_MAX];
+	card.busy_starts = 3;
+	ck_assert_msg(start(2, false, error) == 0, "%s", error);
+	ck_assert_uint_eq(port.plan.queues, 2);
+	free_pools();
+}
+END_TEST
+
+START_TEST(only_a_port_that_must_receive_for_another_address_is_promiscuous)
+{
+	struct rte_ether_addr ports;
+	char error[PORT_ERROR_MAX];
+	ck_assert_int_eq(rte_eth_macaddr_get(PORT, &ports), 0);
+	for (int apart = 0; apart < 2; apart++) {
+		mac_apart = apart;
+		ck_assert_msg(start(1, false, error) == 0, "%s", error);
+		ck_assert_int_eq(memcmp(port.mac, &ports, sizeof(ports)) != 0, apart);
+		ck_assert_int_eq(card.promiscuous, apart);
+		free_pools();
+	}
+}
+END_TEST
+
+START_TEST(a_driver_without_promiscuous_mode_starts)
+{
+	char error[PORT_ERROR_MAX];
+	card.promiscuous_error = -ENOTSUP;
+	ck_assert_msg(start(1, false, error) == 0, "%s", error);
+	card.promiscuous_error = 0;
+	free_pools();
+}
+END_TEST
+
 START_TEST(a_card_that_cannot_be_shared_is_refused_in_one_line)
 {
 	char error[PORT_ERROR_MAX];
@@ -239,7 +307,7 @@ START_TEST(frames_for_our_own_address_are_taken_and_no_others)
 	card.can_isolate = true;
 	ck_assert_int_eq(rte_eth_macaddr_get(PORT, &kernels), 0);
 	ck_assert_msg(start(2, true, error) == 0, "%s", error);
-	ck_assert(card.isolated);
+	ck_assert(card.isolated && !card.promiscuous);
 	ck_assert_uint_eq(card.count, 2);
 	for (unsigned i = 0; i < card.count; i++) {
 		ck_assert_mem_eq(&card.rules[i].mac, port.mac, 6);
@@ -309,6 +377,9 @@ main(void)
 			 the_multicast_filter_has_all_nodes_and_both_solicited_node_groups,
 			 a_full_queue_drops_its_frames_if_there_are_other_queues,
 			 a_card_that_refuses_three_queues_gets_two,
+			 a_start_that_must_be_retried_costs_no_queue,
+			 only_a_port_that_must_receive_for_another_address_is_promiscuous,
+			 a_driver_without_promiscuous_mode_starts,
 			 a_card_that_cannot_be_shared_is_refused_in_one_line,
 			 frames_for_our_own_address_are_taken_and_no_others,
 			 a_refused_rule_is_told_in_the_drivers_words);

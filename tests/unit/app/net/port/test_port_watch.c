@@ -2,6 +2,8 @@
  * second, and what the log gets of it. */
 #include "app/net/port/port_watch.h"
 
+#include <unistd.h>
+
 #include <rte_bus.h>
 #include <rte_dev.h>
 #include <rte_ethdev.h>
@@ -124,6 +126,111 @@ START_TEST(a_removal_overrides_a_reset)
 }
 END_TEST
 
+static struct {
+	int link_error, stats_error;
+	bool up;
+	unsigned calls;
+	rte_eth_dev_cb_fn callbacks[RTE_ETH_EVENT_MAX];
+} driver = {.link_error = -ENOTSUP, .stats_error = -ENOTSUP};
+
+/* These three replace DPDK's. */
+int
+rte_eth_link_get_nowait(uint16_t id, struct rte_eth_link *link)
+{
+	(void)id;
+	driver.calls++;
+	*link = (struct rte_eth_link){.link_status = driver.up};
+	return driver.link_error;
+}
+
+int
+rte_eth_stats_get(uint16_t id, struct rte_eth_stats *stats)
+{
+	(void)id;
+	driver.calls++;
+	*stats = (struct rte_eth_stats){.ierrors = 7};
+	return driver.stats_error;
+}
+
+int
+rte_eth_dev_callback_register(uint16_t id, enum rte_eth_event_type event, rte_eth_dev_cb_fn call,
+			      void *argument)
+{
+	(void)id, (void)argument;
+	driver.callbacks[event] = call;
+	return 0;
+}
+
+static void
+start_watching(struct port_watch *watch)
+{
+	ck_assert_int_eq(port_watch_start(watch, 0, &(struct rte_eth_dev_info){.driver_name = ""}),
+			 0);
+}
+
+/* Returns after a poll that began after the call. */
+static void
+await_poll(struct port_watch *watch)
+{
+	pthread_mutex_lock(&watch->driver);
+	watch->polled = false;
+	while (!watch->polled) {
+		pthread_cond_signal(&watch->wake);
+		pthread_mutex_unlock(&watch->driver);
+		usleep(1000);
+		pthread_mutex_lock(&watch->driver);
+	}
+	pthread_mutex_unlock(&watch->driver);
+}
+
+START_TEST(a_driver_may_lack_the_link_or_the_counters)
+{
+	static const struct {
+		int link_error, stats_error;
+		bool told_up, up;
+		uint64_t damaged;
+	} rows[] = {
+		{0, -ENOTSUP, true, true, 0},
+		{0, -ENOTSUP, false, false, 0},
+		{-ENOTSUP, 0, false, true, 7},
+	};
+	for (size_t i = 0; i < COUNT(rows); i++) {
+		struct port_watch watch;
+		driver.link_error = rows[i].link_error;
+		driver.stats_error = rows[i].stats_error;
+		driver.up = rows[i].told_up;
+		start_watching(&watch);
+		await_poll(&watch);
+		port_watch_stop(&watch);
+		ck_assert_int_eq(watch.up, rows[i].up);
+		ck_assert_uint_eq(watch.damaged, rows[i].damaged);
+	}
+}
+END_TEST
+
+/* rte_ethdev.h, enum rte_eth_event_type. A port whose link is down is not taken for hung. */
+START_TEST(a_driver_that_recovers_is_left_alone_until_it_tells_the_result)
+{
+	for (int fails = 0; fails < 2; fails++) {
+		enum rte_eth_event_type result =
+			fails ? RTE_ETH_EVENT_RECOVERY_FAILED : RTE_ETH_EVENT_RECOVERY_SUCCESS;
+		struct port_watch watch;
+		driver.up = true;
+		start_watching(&watch);
+		driver.callbacks[RTE_ETH_EVENT_ERR_RECOVERING](0, RTE_ETH_EVENT_ERR_RECOVERING,
+							       &watch, NULL);
+		await_poll(&watch);
+		driver.calls = 0;
+		await_poll(&watch);
+		ck_assert(driver.calls == 0 && !watch.up && watch.loss == PORT_HERE);
+		driver.callbacks[result](0, result, &watch, NULL);
+		port_watch_stop(&watch);
+		ck_assert(!watch.recovering);
+		ck_assert_int_eq(watch.loss, fails ? PORT_REMOVED : PORT_RESET);
+	}
+}
+END_TEST
+
 START_TEST(a_queue_hangs_if_it_takes_nothing_that_it_is_offered)
 {
 	struct queue_progress idle = {0}, slow = {0}, hung = {0};
@@ -177,5 +284,7 @@ main(void)
 			 a_start_without_link_is_told, drops_are_told_once_a_minute,
 			 drops_of_single_queues_count_where_the_driver_has_them_nowhere_else,
 			 a_removal_overrides_a_reset, cards_their_bonds_and_netvsc_are_nics,
+			 a_driver_may_lack_the_link_or_the_counters,
+			 a_driver_that_recovers_is_left_alone_until_it_tells_the_result,
 			 a_queue_hangs_if_it_takes_nothing_that_it_is_offered);
 }
