@@ -9,6 +9,7 @@
 #include <sys/file.h>
 #include <unistd.h>
 
+#include <rte_common.h>
 #include <rte_pci.h>
 
 #include "app/sys/process/eal_option.h"
@@ -20,6 +21,8 @@
 #define CLASS_NETWORK 0x02
 #define VENDOR_AMAZON 0x1d0f
 #define VENDOR_GOOGLE 0x1ae0
+#define VENDOR_NVIDIA 0x15b3 /* Mellanox */
+#define VENDOR_AZURE  0x1414 /* Microsoft */
 
 static bool
 one_of(const char *word, const char *const *words)
@@ -62,23 +65,57 @@ card_present(const char *address, const char *sysfs)
 	return access(path, F_OK) == 0;
 }
 
+static bool
+is_network(const char *sysfs, const char *address)
+{
+	return kernel_file_number("%s/%s/class", sysfs, address) >> 16 == CLASS_NETWORK;
+}
+
+/* Returns the module through which DPDK works beside this kernel driver, or NULL. */
+static const char *
+verbs_module(const char *driver)
+{
+	static const char *const modules[][2] = {
+		{"mlx5_core", "mlx5_ib"}, {"mlx4_core", "mlx4_ib"}, {"mana", "mana_ib"}};
+	for (size_t i = 0; i < RTE_DIM(modules); i++)
+		if (strcmp(driver, modules[i][0]) == 0)
+			return modules[i][1];
+	return NULL;
+}
+
+/* Taking a card from the wrong driver can cut the machine off, and DPDK gains drivers that need the
+ * kernel's. So the advice to bind is given only for those that DPDK is known to replace. */
+static enum card_state
+state_of(const struct card *card, const char *sysfs)
+{
+	static const char *const bound[] = {"vfio-pci", "uio_pci_generic", "igb_uio", NULL};
+	static const char *const replaced[] = {
+		"bnxt_en", "e1000",   "e1000e",     "ena",     "gve",   "i40e",
+		"iavf",    "ice",     "idpf",       "igb",     "igbvf", "igc",
+		"ixgbe",   "ixgbevf", "virtio-pci", "vmxnet3", NULL};
+	uint64_t vendor = kernel_file_number("%s/%s/vendor", sysfs, card->address);
+	if (!card_present(card->address, sysfs))
+		return CARD_ABSENT;
+	if (one_of(card->driver, bound))
+		return CARD_BOUND;
+	if (!is_network(sysfs, card->address)) /* virtio-pci also has disks */
+		return CARD_NO_NIC;
+	if (card->driver[0] == '\0')
+		return vendor == VENDOR_NVIDIA || vendor == VENDOR_AZURE ? CARD_LACKS_KERNEL
+									 : CARD_UNBOUND;
+	if (verbs_module(card->driver) != NULL)
+		return CARD_SHARED;
+	return one_of(card->driver, replaced) ? CARD_KERNEL : CARD_UNKNOWN;
+}
+
 static void
 read_sysfs(struct card *card, const char *sysfs)
 {
-	static const char *const bound[] = {"vfio-pci", "uio_pci_generic", "igb_uio", NULL};
-	static const char *const shared[] = {"mlx5_core", "mlx4_core", NULL};
 	read_link(sysfs, card->address, "driver", card->driver, sizeof(card->driver));
 	read_link(sysfs, card->address, "iommu_group", card->group, sizeof(card->group));
 	card->iommu = card->group[0] != '\0';
 	card->needs_igb_uio = needs_igb_uio(card, sysfs);
-	if (!card_present(card->address, sysfs))
-		card->state = CARD_ABSENT;
-	else if (card->driver[0] == '\0')
-		card->state = CARD_UNBOUND;
-	else if (one_of(card->driver, bound))
-		card->state = CARD_BOUND;
-	else
-		card->state = one_of(card->driver, shared) ? CARD_SHARED : CARD_KERNEL;
+	card->state = state_of(card, sysfs);
 }
 
 static void
@@ -104,12 +141,6 @@ read_address(const char *word, char out[CARD_ADDRESS_MAX])
 		return false;
 	rte_pci_device_name(&address, out, CARD_ADDRESS_MAX);
 	return true;
-}
-
-static bool
-is_network(const char *sysfs, const char *address)
-{
-	return kernel_file_number("%s/%s/class", sysfs, address) >> 16 == CLASS_NETWORK;
 }
 
 /* Without -a, EAL probes every card that is bound for it, except those that -b names. */
@@ -244,11 +275,27 @@ card_trouble(const struct cards *cards, const struct card *card, char text[CARD_
 			 "uses it, run: %s",
 			 card->address, card->driver, binding);
 		return true;
+	case CARD_UNKNOWN:
+		snprintf(text, CARD_TEXT_MAX,
+			 "%s is bound to the kernel driver %s. DPDK's guide for this NIC says "
+			 "whether it must stay there, or needs vfio-pci",
+			 card->address, card->driver);
+		return true;
 	case CARD_SHARED:
 		snprintf(text, CARD_TEXT_MAX,
-			 "%s can stay bound to %s, but needs rdma-core and kernel modules: "
-			 "modprobe -a ib_uverbs mlx5_ib",
-			 card->address, card->driver);
+			 "%s must stay bound to %s, but needs rdma-core and kernel modules: "
+			 "modprobe -a ib_uverbs %s",
+			 card->address, card->driver, verbs_module(card->driver));
+		return true;
+	case CARD_LACKS_KERNEL:
+		snprintf(text, CARD_TEXT_MAX,
+			 "%s has no driver, and DPDK needs the kernel's own: lspci -k -s %s names "
+			 "it",
+			 card->address, card->address);
+		return true;
+	case CARD_NO_NIC:
+		snprintf(text, CARD_TEXT_MAX, "%s is not a NIC: dpdk-devbind.py -s lists them",
+			 card->address);
 		return true;
 	case CARD_BOUND:
 		return describe_bound(cards, card, text);

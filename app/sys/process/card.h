@@ -19,11 +19,14 @@
 #define CARD_LOCKS       "/run/lock"
 
 enum card_state {
-	CARD_ABSENT,  /* there is no such address */
-	CARD_UNBOUND, /* no driver has it */
-	CARD_KERNEL,  /* a driver that makes a kernel interface of it */
-	CARD_BOUND,   /* vfio-pci or a uio driver: EAL can use it */
-	CARD_SHARED,  /* the kernel's driver lets EAL in beside it (mlx5) */
+	CARD_ABSENT,       /* there is no such address */
+	CARD_NO_NIC,       /* a disk, for example */
+	CARD_UNBOUND,      /* no driver has it */
+	CARD_LACKS_KERNEL, /* the same, but DPDK works only beside the kernel's driver */
+	CARD_KERNEL,       /* a kernel driver that DPDK's replaces */
+	CARD_UNKNOWN,      /* another kernel driver, with which it may have to stay */
+	CARD_BOUND,        /* vfio-pci or a uio driver: EAL can use it */
+	CARD_SHARED,       /* the kernel's driver lets EAL in beside it (mlx5, MANA) */
 	CARD_STATE_COUNT,
 };
 

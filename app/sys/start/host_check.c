@@ -41,7 +41,7 @@ static const struct {
 	{"net_af_packet", BIT(CAP_NET_RAW), NULL},
 	{"net_af_xdp", NETWORK | BIT(CAP_SYS_ADMIN), "net_af_xdp.conf"},
 	{"interface", NETWORK | BIT(CAP_BPF) | BIT(CAP_PERFMON), "af_xdp.conf"},
-	{"an NVIDIA NIC", NETWORK, NULL},
+	{"an NVIDIA or MANA NIC", NETWORK, NULL},
 	{"vfio-pci", 0, "vfio.conf"},
 	{"a NIC without an IOMMU", BIT(CAP_SYS_ADMIN) | BIT(CAP_DAC_OVERRIDE), "uio.conf"},
 };

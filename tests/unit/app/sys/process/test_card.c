@@ -73,6 +73,14 @@ make_machine(void)
 	put_file(&machine, "0000:00:0a.0", "vendor", "0x1ae0"); /* gve */
 	put_card(&machine, "0000:00:0b.0", "0x020000", "iavf", "");
 	put_card(&machine, "0000:00:0c.0", "0x020000", "iavf", "12");
+	put_card(&machine, "0000:00:0d.0", "0x020000", "mana", "");
+	put_card(&machine, "0000:00:0e.0", "0x020000", "mlx4_core", "");
+	put_card(&machine, "0000:00:0f.0", "0x020000", "sxe2", "13");
+	put_card(&machine, "0000:00:10.0", "0x020000", "", "");
+	put_file(&machine, "0000:00:10.0", "vendor", "0x1414"); /* MANA */
+	put_card(&machine, "0000:00:11.0", "0x020000", "", "14");
+	put_file(&machine, "0000:00:11.0", "vendor", "0x15b3");           /* mlx5 */
+	put_card(&machine, "0000:00:12.0", "0x010000", "virtio-pci", ""); /* a disk */
 	return machine;
 }
 
@@ -127,6 +135,12 @@ START_TEST(a_card_that_gives_no_port_is_told_with_its_remedy)
 		{"-a 0000:00:06.0", CARD_BOUND, NULL},
 		{"-a 0000:00:06.0 --no-huge", CARD_BOUND, "uio_pci_generic, which needs hugepages"},
 		{"-a 0000:00:07.0", CARD_SHARED, "modprobe -a ib_uverbs mlx5_ib"},
+		{"-a 0000:00:0d.0,mac=02:00:00:00:00:01", CARD_SHARED, "-a ib_uverbs mana_ib"},
+		{"-a 0000:00:0e.0", CARD_SHARED, "modprobe -a ib_uverbs mlx4_ib"},
+		{"-a 0000:00:0f.0", CARD_UNKNOWN, "kernel driver sxe2. DPDK's guide"},
+		{"-a 0000:00:10.0", CARD_LACKS_KERNEL, "lspci -k -s 0000:00:10.0"},
+		{"-a 0000:00:11.0", CARD_LACKS_KERNEL, "DPDK needs the kernel's own"},
+		{"-a 0000:00:12.0", CARD_NO_NIC, "0000:00:12.0 is not a NIC"},
 	};
 	struct machine machine = make_machine();
 	bool seen[CARD_STATE_COUNT] = {false};
@@ -142,6 +156,8 @@ START_TEST(a_card_that_gives_no_port_is_told_with_its_remedy)
 		if (cases[i].words != NULL)
 			ck_assert_msg(strstr(text, cases[i].words) != NULL, "%s: %s",
 				      cases[i].arguments, text);
+		bool may_bind = cases[i].state == CARD_UNBOUND || cases[i].state == CARD_KERNEL;
+		ck_assert_msg((strstr(text, "devbind.py -b") != NULL) == may_bind, "%s", text);
 		seen[cards.at[0].state] = true;
 	}
 	for (unsigned i = 0; i < CARD_STATE_COUNT; i++)

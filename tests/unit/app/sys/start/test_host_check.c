@@ -54,6 +54,8 @@ static const struct example examples[] = {
 	{"--no-huge -a 00:03.0", ROOT, 1, "needs hugepages", NULL, PLAIN},
 	{HUGE "-a 00:05.0", ROOT, 1, "modprobe -a ib_uverbs mlx5_ib", NULL, PLAIN},
 	{HUGE "-a 00:05.0", UNIT, 0, NULL, WITH_VERBS, PLAIN},
+	{NETVSC "-a 00:07.0", ROOT, 1, "must stay bound to mana", WITH_VMBUS "nic 7 mana", PLAIN},
+	{NETVSC "-a 00:07.0", ROOT, 0, NULL, WITH_VMBUS "nic 7 mana; " WITH_VERBS, PLAIN},
 	{HUGE "--no-pci", ROOT, 1, "No NIC is bound", NULL, PLAIN},
 	{HUGE "--no-pci", UNIT, 1, "uio.conf", WITH_VMBUS, PLAIN},
 	{HUGE "--no-pci", ROOT, 1, "No NIC is bound", WITH_VERBS, PLAIN},
