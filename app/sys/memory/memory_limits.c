@@ -51,11 +51,12 @@ number_of(const char *group, const char *file)
 								 : UINT64_MAX;
 }
 
-/* These return what one group allows. */
+/* These return what one group allows. Above a limit named "high" the kernel kills nothing, but puts
+ * each thread that allocates to sleep, which is no better for a node. */
 static uint64_t
 memory_of_v2(const char *group)
 {
-	return number_of(group, "memory.max");
+	return RTE_MIN(number_of(group, "memory.max"), number_of(group, "memory.high"));
 }
 
 static uint64_t
@@ -67,7 +68,8 @@ memory_of_v1(const char *group)
 static uint64_t
 free_swap_of_v2(const char *group)
 {
-	uint64_t limit = number_of(group, "memory.swap.max");
+	uint64_t limit =
+		RTE_MIN(number_of(group, "memory.swap.max"), number_of(group, "memory.swap.high"));
 	return limit == UINT64_MAX ? limit
 				   : elapsed(number_of(group, "memory.swap.current"), limit);
 }

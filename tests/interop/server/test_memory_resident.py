@@ -175,6 +175,14 @@ def test_the_node_follows_a_limit_that_is_raised():
         server.write(200 * MB, 60000)
 
 
+@pytest.mark.parametrize("file", ["memory.max", "memory.high"])
+def test_the_capacity_follows_either_limit_of_a_cgroup(file):
+    """The node sees a folder with that file in place of the cgroups."""
+    pretend = f'mount -t tmpfs none /sys/fs/cgroup && echo {300 * MB} >/sys/fs/cgroup/{file} && exec "$@"'
+    with serving("unshare", "--mount", "sh", "-c", pretend, "sh", POLLIS) as server:
+        assert 250 * MB < server.info("mem_capacity") <= 300 * MB
+
+
 @pytest.mark.long  # it needs a memory cgroup
 def test_a_cache_fits_a_container_that_is_sized_as_for_redis():
     with MemoryGroup() as group:

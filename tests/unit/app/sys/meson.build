@@ -18,3 +18,8 @@ test('unit/pages',
   executable('test_pages', 'memory/test_pages.c', include_directories: root, override_options: quick,
     dependencies: [sys_dep, check], c_args: dpdk_args),
   suite: 'unit', protocol: 'exitcode', timeout: 60)
+
+test('unit/memory_limits',
+  executable('test_memory_limits', 'memory/test_memory_limits.c', include_directories: root, override_options: quick,
+    dependencies: [sys_dep, check], c_args: dpdk_args, link_args: '-Wl,--wrap=fopen64'),
+  suite: 'unit', protocol: 'exitcode', timeout: 60)
