@@ -305,6 +305,8 @@ start(int argc, char **argv, bool needs_port, struct eal_lcores *lcores, char er
 	cards_find(&cards, argc, argv, CARD_SYSFS);
 	if (!cards_lock(&cards, CARD_LOCKS, error))
 		return -EBUSY;
+	/* The library reports each table that it allocates. A later --log-level overrides this. */
+	rte_log_set_level_pattern("lib.ip_frag", RTE_LOG_NOTICE);
 	char *noise = calloc(1, EAL_NOISE_MAX);
 	char **arguments = pass_over(&cards, &argc, argv);
 	int rc = noise == NULL || arguments == NULL ? -ENOMEM : 0;

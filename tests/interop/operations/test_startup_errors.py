@@ -1,6 +1,7 @@
 """Start-up failures: one line on standard error that names the cause and the remedy, exit status 1."""
 import fcntl
 import os
+import re
 import shutil
 import signal
 import subprocess
@@ -160,6 +161,13 @@ def test_the_log_names_all_ports_if_there_are_several():
     for more in ((), ("--vdev", "net_null1")):
         said, status, _ = start_and_end(1024, more=more)
         check(status == 0 and ("several ports: net_null0 net_null1. Using port 0" in said) == bool(more), f"{more}: status {status}: {said}")
+
+
+@pytest.mark.core
+@pytest.mark.asan
+def test_no_library_of_dpdk_writes_into_the_log():
+    said, status, _ = start_and_end(1024)
+    check(status == 0 and all(re.match(r"\d+:[A-Z] ", line) for line in said.splitlines()), f"status {status}: {said}")
 
 
 @pytest.mark.alone
