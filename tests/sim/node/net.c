@@ -25,7 +25,7 @@
 #define ETHER_TYPE  12
 #define IP_AT       14
 #define IP_LENGTH   16
-#define IP_PROTOCOL 23
+#define IP_PROTO_AT 23
 #define IP_SOURCE   26
 #define IP_TARGET   30
 #define TCP_AT      34
@@ -150,7 +150,7 @@ new_frame(const uint8_t *bytes, uint32_t len, uint64_t at_us)
 static enum net_traffic
 traffic_of(const uint8_t *frame)
 {
-	if (load_be16(frame + ETHER_TYPE) != RTE_ETHER_TYPE_IPV4 || frame[IP_PROTOCOL] != 6)
+	if (load_be16(frame + ETHER_TYPE) != RTE_ETHER_TYPE_IPV4 || frame[IP_PROTO_AT] != 6)
 		return NET_NOTHING;
 	bool is_data = load_be16(frame + TCP_AT) == NET_DATA_PORT ||
 		       load_be16(frame + TCP_AT + 2) == NET_DATA_PORT;

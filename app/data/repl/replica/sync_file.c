@@ -116,7 +116,7 @@ fill(struct primary_link *s, struct file_piece *piece)
 		struct span in = next_bytes(s);
 		size_t len = FILE_PIECE_SIZE - piece->len;
 		len = len < in.len ? len : in.len;
-		if (!s->by_mark && (int64_t)len > s->payload_size - s->payload_read)
+		if (!s->by_mark && len > (size_t)(s->payload_size - s->payload_read))
 			len = (size_t)(s->payload_size - s->payload_read);
 		if (len == 0)
 			return;

@@ -110,7 +110,7 @@ fill(struct locked_group *g, const char *key, enum type type)
 			    {"XGROUP CREATE", "streams 0"}},
 		[HLL] = {{"PFADD", "m"}},
 	};
-	char line[128];
+	char line[1024]; /* gcc 14 takes an array of keys for one key */
 	snprintf(line, sizeof(line), "DEL %s", key);
 	locked_say(g, 1, line);
 	for (unsigned i = 0; fills[type][i][0] != NULL; i++) {
