@@ -11,7 +11,7 @@ import together
 import verdict
 from compare import command_info
 from known import Known
-from lab import NODE_IP, PORT, ROOT, SHAPES, Node, RedisServer, drawn_from, shape, stock
+from lab import NODE_IP, PORT, ROOT, SHAPES, Missing, Node, RedisServer, drawn_from, shape, stock
 from wire import Wire, parse
 
 
@@ -19,6 +19,8 @@ def run(*argv):
     """Return the exit status and the output, which pytest also shows after a failure."""
     done = subprocess.run(list(map(str, argv)), text=True, stdout=subprocess.PIPE, check=False)
     print(done.stdout)
+    if done.returncode == Missing.EXIT_STATUS:
+        raise Missing(done.stdout.strip())
     return done.returncode, done.stdout
 
 

@@ -20,7 +20,8 @@ class Certificates:
         require("openssl")
         self.base = os.path.abspath(os.path.join(folder, name))
         self.ca, self.ca_key = f"{self.base}-ca.crt", f"{self.base}-ca.key"
-        self.request(f"{name} CA", self.ca, self.ca_key, EC_KEY)
+        self.request(f"{name} CA", self.ca, self.ca_key, EC_KEY,
+                     "-addext", "keyUsage=critical,keyCertSign,cRLSign")  # RFC 5280 4.2.1.3
         self.cert, self.key = self.issue("node")
 
     @staticmethod

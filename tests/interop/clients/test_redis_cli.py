@@ -4,6 +4,7 @@ import contextlib
 import hashlib
 import os
 import pty
+import re
 import subprocess
 import tempfile
 
@@ -39,8 +40,9 @@ def watch(wanted, *argv):
 
 def looks_at_keys(lab):
     """lab has strings, of which key:longest is the largest."""
-    check(b"string found so far '\"key:longest\"'" in lab.cli("--memkeys"), "--memkeys")
-    check(b"string found so far '\"key:longest\"'" in lab.cli("--memkeys-samples", "0"), "--memkeys-samples")
+    for options in (["--memkeys"], ["--memkeys-samples", "0"]):
+        said = lab.cli(*options)
+        check(re.search(rb"Biggest +string found '?\"key:longest\"", said), f"{options}: {said}")
     check(lab.cli("--scan", "--quoted-pattern", '"key:1\\x30"') == b"key:10\n", "--quoted-pattern")
     lab.cli("CONFIG", "SET", "maxmemory-policy", "allkeys-lfu")
     lab.cli("-r", "50", "GET", "key:7")

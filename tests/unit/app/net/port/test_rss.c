@@ -47,6 +47,7 @@ int
 __wrap_rte_eth_dev_info_get(uint16_t port, struct rte_eth_dev_info *info)
 {
 	int rc = __real_rte_eth_dev_info_get(port, info);
+	info->hash_key_size = 0; /* net_null reports one in some releases */
 	if (device.no_table)
 		info->reta_size = 0;
 	else if (device.entries != 0)

@@ -7,6 +7,7 @@
 
 #define MSS         1448u
 #define HEADERS     66u
+#define JOINED_MAX  20u /* mbufs that librte_gro of DPDK 24.11 puts in one frame */
 #define STREAM_SIZE (1u << 17)
 #define PAYLOAD_MAX (UINT16_MAX - 20 - 32) /* RFC 791: a packet's length has 16 bits */
 
@@ -88,18 +89,18 @@ read_all(void)
 
 START_TEST(segments_that_librte_gro_has_joined_are_one_frame)
 {
-	struct rte_mbuf *frames[COALESCER_FRAMES_MAX];
+	struct rte_mbuf *frames[JOINED_MAX];
 	char text[MSS + 1] = "";
 	open_conn();
-	for (uint32_t i = 0; i < COALESCER_FRAMES_MAX; i++) {
+	for (uint32_t i = 0; i < JOINED_MAX; i++) {
 		struct tcp_segment s = first;
 		s.seq += i * MSS;
 		memcpy(text, stream + (size_t)i * MSS, MSS);
 		frames[i] = frame_from(0, s, text);
 	}
-	ck_assert_uint_eq(coalescer_join(frames, COALESCER_FRAMES_MAX), 1);
+	ck_assert_uint_eq(coalescer_join(frames, JOINED_MAX), 1);
 	arrive(frames[0]);
-	ck_assert_uint_eq(read_all(), COALESCER_FRAMES_MAX * MSS);
+	ck_assert_uint_eq(read_all(), JOINED_MAX * MSS);
 	ck_assert_uint_eq(stack_counters(stack)->rx_coalesced, 1);
 	close_conn();
 }

@@ -12,6 +12,7 @@
 #include <rte_telemetry.h>
 
 #include "app/node/loop/node.h"
+#include "app/sys/process/dpdk_compat.h"
 #include "tests/unit/runner.h"
 
 #define CALLBACKS_MAX 8
@@ -76,7 +77,7 @@ rte_tel_data_add_dict_string(struct rte_tel_data *d, const char *name, const cha
 }
 
 int
-rte_tel_data_add_dict_u64(struct rte_tel_data *d, const char *name, uint64_t value)
+rte_tel_data_add_dict_uint(struct rte_tel_data *d, const char *name, uint64_t value)
 {
 	if (strcmp(name, "busy_cycles") == 0)
 		d->busy_cycles = value;
