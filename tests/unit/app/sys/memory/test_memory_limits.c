@@ -45,14 +45,15 @@ START_TEST(the_lowest_limit_of_a_group_and_its_parents_counts)
 	};
 	static const char *const others[] = {"max\n", "9000\n"};
 	for (size_t run = 0; run < RTE_DIM(names) * RTE_DIM(others); run++) {
-		struct file machine[5 + 2 * RTE_DIM(names)] = {
+		struct file machine[6 + 2 * RTE_DIM(names)] = {
 			{"/proc/self/cgroup", "0::/a.slice/b.service\n"},
 			{"/proc/meminfo", "MemAvailable: 100 kB\nSwapFree: 100 kB\n"},
+			{"/proc/sys/vm/swappiness", "60\n"},
 			{SERVICE "memory.swap.current", "1000\n"},
 			{SLICE "memory.swap.current", "1000\n"},
 		};
 		for (size_t i = 0; i < 2 * RTE_DIM(names); i++) {
-			struct file *file = &machine[4 + i];
+			struct file *file = &machine[5 + i];
 			bool is_lowest = i / 2 == run % RTE_DIM(names);
 			file->path = names[i / 2][i % 2];
 			snprintf(file->text, sizeof(file->text), "%s",

@@ -17,8 +17,8 @@
 #define WITH_VMBUS      "mkdir -p sys/bus/vmbus/drivers/uio_hv_generic/a-b; "
 #define WITH_VERBS      "mkdir dev/infiniband; touch dev/infiniband/uverbs0"
 
-/* NICs 1 to 6: kernel driver, vfio-pci, uio, vfio-pci without an IOMMU, mlx5, vfio-pci whose device
- * cannot be opened. There are 1124 MB of hugepages, and 100 MB of them are free. */
+/* NICs 1 to 7: kernel driver, vfio-pci, uio, vfio-pci without an IOMMU, mlx5, vfio-pci whose device
+ * cannot be opened, MANA. There are 1124 MB of hugepages, and 100 MB of them are free. */
 static const char machine[] =
 	"nic() { d=sys/bus/pci/devices/0000:00:0$1.0; mkdir -p $d; echo 0x020000 >$d/class; "
 	"ln -s x/$2 $d/driver; [ -z \"$3\" ] || ln -s x/$3 $d/iommu_group; }; "
@@ -26,7 +26,7 @@ static const char machine[] =
 	">$d/nr_hugepages; "
 	"echo $3 >$d/free_hugepages; }; "
 	"nic 1 e1000e 7; nic 2 vfio-pci 8; nic 3 uio_pci_generic; nic 4 vfio-pci 9; "
-	"nic 5 mlx5_core; nic 6 vfio-pci 10; pages 2048 50 50; pages 1048576 1 0; "
+	"nic 5 mlx5_core; nic 6 vfio-pci 10; nic 7 mana; pages 2048 50 50; pages 1048576 1 0; "
 	"mkdir -p dev/vfio dev/net dev/hugepages proc; touch dev/vfio/8 dev/vfio/noiommu-9 "
 	"dev/net/tun";
 
@@ -54,8 +54,8 @@ static const struct example examples[] = {
 	{"--no-huge -a 00:03.0", ROOT, 1, "needs hugepages", NULL, PLAIN},
 	{HUGE "-a 00:05.0", ROOT, 1, "modprobe -a ib_uverbs mlx5_ib", NULL, PLAIN},
 	{HUGE "-a 00:05.0", UNIT, 0, NULL, WITH_VERBS, PLAIN},
-	{NETVSC "-a 00:07.0", ROOT, 1, "must stay bound to mana", WITH_VMBUS "nic 7 mana", PLAIN},
-	{NETVSC "-a 00:07.0", ROOT, 0, NULL, WITH_VMBUS "nic 7 mana; " WITH_VERBS, PLAIN},
+	{NETVSC "-a 00:07.0", ROOT, 1, "must stay bound to mana", WITH_VMBUS, PLAIN},
+	{NETVSC "-a 00:07.0", ROOT, 0, NULL, WITH_VMBUS WITH_VERBS, PLAIN},
 	{HUGE "--no-pci", ROOT, 1, "No NIC is bound", NULL, PLAIN},
 	{HUGE "--no-pci", UNIT, 1, "uio.conf", WITH_VMBUS, PLAIN},
 	{HUGE "--no-pci", ROOT, 1, "No NIC is bound", WITH_VERBS, PLAIN},
