@@ -41,7 +41,7 @@ def find(name: str = DEBIAN) -> Stock:
         if f" v={version}." in run(server, "--version").stdout:
             tools = os.path.join(os.path.dirname(server), family)
             return Stock(name, server, f"{tools}-cli", f"{tools}-benchmark")
-    remedy = "it is that of Debian 12" if name == DEBIAN else "run scripts/install-deps --all"
+    remedy = "only Debian 12 has this version" if name == DEBIAN else "run scripts/install-deps --all"
     raise Missing(f"{family}-server {version} not found: {remedy}")
 
 

@@ -47,7 +47,7 @@ class Certificates:
     def redis_options(self) -> dict[str, Any]:
         """For python3-redis."""
         return {"ssl": True, "ssl_certfile": self.cert, "ssl_keyfile": self.key,
-                "ssl_ca_certs": self.ca}
+                "ssl_ca_certs": self.ca, "ssl_check_hostname": False}
 
     def context(self, shows: Certificates | None) -> ssl.SSLContext:
         """For a client that trusts this authority, and has the certificate of shows."""
