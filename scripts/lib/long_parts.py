@@ -26,6 +26,7 @@ PATTERNS = {  # a long test belongs to the first part whose pattern its ID match
     "risks": r"interop/operations/test_risks",
     **{f"platform-{name}": rf"test_platforms.*-{name}\]"
        for name in ("installed", "debian-13", "newest-dpdk", "arm64", "clang")},
+    "platform-readme": r"test_platforms.*readme",
     "platform-headers": r"test_platforms",
     "live": r"",
 }

@@ -20,7 +20,8 @@ from debian_archive import CACHE, Archive, Unavailable, mirror
 BUILDS = ROOT / "build" / "platforms"
 NEWEST_SUITE = "forky"  # the Debian release that has DPDK 25.11
 LIBRARIES = ("libc6-dev", "libdpdk-dev", "libjemalloc-dev", "libxxhash-dev", "liblzf-dev",
-             "libssl-dev", "liblua5.1-0-dev", "lua-bitop-dev", "libbsd-dev", "libsystemd-dev")
+             "libssl-dev", "liblua5.1-0-dev", "lua-bitop-dev", "libbsd-dev", "libsystemd-dev",
+             "libmd-dev", "libmnl-dev", "libbpf-dev", "libxdp-dev")
 OPTIONS = ("-Dtests=false", "-Dwhole=false", "-Ddebug=false", "-Dwerror=true", "-Dmarch=")
 Argument = str | pathlib.Path
 
@@ -51,9 +52,15 @@ def with_usr_of(root: pathlib.Path) -> list[Argument]:
 
 
 def in_chroot(root: pathlib.Path) -> list[Argument]:
-    script = ('for m in proc dev; do mount --rbind "/$m" "$0/$m" || exit; done; '
-              'exec chroot "$0" "$@"')
-    return ["unshare", "--mount", "sh", "-c", script, root,
+    """Returns a prefix for a command in another system, whose processes and mounts end with it.
+
+    Unlike chroot, pivot_root lets ip-netns and the tests make namespaces of their own there.
+    """
+    script = """set -e; mount --bind "$0" "$0"; cd "$0"
+        mount --rbind /dev dev; mount --rbind /sys sys; mount -t proc proc proc
+        mount -t tmpfs -o mode=755 run run; mkdir -m 1777 run/lock
+        pivot_root . mnt; umount -l /mnt; cd /; "$@"; exit"""
+    return ["unshare", "--mount", "--pid", "--kill-child", "bash", "-c", script, root,
             "env", "PATH=/usr/sbin:/usr/bin", "LC_ALL=C.UTF-8"]
 
 
@@ -114,6 +121,27 @@ def bootstrap_debian_13(root: pathlib.Path) -> None:
     (root / "etc/apt/apt.conf.d/90host").write_text(settings)
 
 
+def refuse_warnings(log: str) -> None:
+    if warnings := re.findall(r"^\S+:\d+(?::\d+)?: warning: .*", log, re.MULTILINE):
+        raise Failed("\n".join(warnings[:40]))
+
+
+def follow_readme() -> str:
+    """Runs the README's commands in a minimal Debian 13, and returns what scripts/test prints."""
+    root = CACHE / "debian-13-readme"
+    bootstrap_debian_13(root)
+    clone_head(root / "usr" / "src" / "pollis")
+    inside = [*in_chroot(root.resolve()), "env", "-i", "-C", "/usr/src/pollis", "HOME=/root",
+              "PATH=/usr/sbin:/usr/bin", "LC_ALL=C.UTF-8"]
+    offline = [*inside, "unshare", "--net", "sh", "-c"]
+    step(*inside, "scripts/install-deps", "--node")
+    refuse_warnings(step(*offline, "scripts/quickstart && scripts/quickstart --stop"))
+    step(*inside, "scripts/install-deps", "--test")
+    output = step(*offline, "ip link set lo up && scripts/test")
+    refuse_warnings(output)
+    return output
+
+
 def debian_13() -> pathlib.Path:
     """Builds and installs the package in a chroot, with the commands of the manual."""
     root, commit = CACHE / "debian-13", head_commit()
@@ -127,8 +155,7 @@ def debian_13() -> pathlib.Path:
         step(*inside, "DEB_BUILD_OPTIONS=optimize=-lto noautodbgsym", "DEB_CFLAGS_APPEND=-g0",
              "scripts/package", "--deps", "--no-pgo")
     log = (source / "build/package/log").read_text(errors="replace")
-    if warnings := re.findall(r"^\S+:\d+:\d+: warning: .*", log, re.MULTILINE):
-        raise Failed("\n".join(warnings[:40]))
+    refuse_warnings(log)
     package = next(source.glob(pattern)).relative_to(source)
     step(*inside, "apt-get", "install", "-y", "--allow-downgrades", f"./{package}")
     return launcher("debian-13", *with_usr_of(root), "/usr/bin/pollis")

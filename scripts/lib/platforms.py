@@ -5,6 +5,7 @@ and prints a row. "installed" and "debian-13" use the last commit, and the other
 
 --compile only checks the sources against the headers of the newest DPDK and of arm64.
 --compile-glibc does the same for glibc 2.34, and checks that it has every function the node calls.
+--readme runs scripts/quickstart and scripts/test of the last commit in a minimal Debian 13.
 
 Needs root on an x86-64 Debian 12, and scripts/install-deps --long. Packages come from apt's mirror,
 and are kept in ~/.cache/pollis/platforms (3 GB); delete that folder to get newer ones. Builds and
@@ -25,7 +26,8 @@ from concurrent.futures import ThreadPoolExecutor
 
 from compile_check import ROOT, Source, dpdk_options, findings, sources_of
 from debian_archive import Archive, Unavailable
-from platform_builds import BUILDS, NEWEST_SUITE, PLATFORMS, Failed, glibc_sysroot, require, step
+from platform_builds import (BUILDS, NEWEST_SUITE, PLATFORMS, Failed, follow_readme, glibc_sysroot,
+                             require, step)
 from results import pytest_run
 
 BUILD = ROOT / os.environ.get("POLLIS_BUILD", "build/release")
@@ -101,6 +103,15 @@ def check_sources(glibc: bool) -> int:
         return 1 if isinstance(reason, Failed) else UNAVAILABLE
 
 
+def check_readme() -> int:
+    try:
+        print(follow_readme(), end="")
+        return 0
+    except (Failed, Unavailable) as reason:
+        print(f"platforms: the README's commands did not pass: {reason}")
+        return 1 if isinstance(reason, Failed) else UNAVAILABLE
+
+
 def lend_generator(build: pathlib.Path) -> None:
     """The tests of virtio need pollis-bench as their peer, and get that of this machine."""
     if "POLLIS_BUILD" not in os.environ:
@@ -131,11 +142,14 @@ def main() -> int:
                         help=f"default: {', '.join(PLATFORMS)}")
     parser.add_argument("--compile", action="store_true")
     parser.add_argument("--compile-glibc", action="store_true")
+    parser.add_argument("--readme", action="store_true")
     parser.add_argument("--build-only", action="store_true", help="run no tests")
     parser.add_argument("--match", default="", help="only the tests that match, as in pytest -k")
     args = parser.parse_args()
     if args.compile or args.compile_glibc:
         return check_sources(args.compile_glibc)
+    if args.readme:
+        return check_readme()
     if unknown := set(args.names) - set(PLATFORMS):
         parser.error(f"unknown platform {unknown.pop()}: choose from {', '.join(PLATFORMS)}")
     statuses = set()

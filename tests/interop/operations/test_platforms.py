@@ -11,6 +11,10 @@ def test_the_core_tests_pass_on_another_platform(name):
     run_script("lab", "platforms", name)
 
 
+def test_the_commands_of_the_readme_pass_on_debian_13():
+    run_script("lab", "platforms", "--readme")
+
+
 def test_the_sources_compile_for_the_newest_dpdk_and_arm64():
     run_script("lab", "platforms", "--compile")
 
