@@ -114,6 +114,7 @@ decimal_general(double value, unsigned precision, char at[DECIMAL_TEXT_MAX])
 struct parts {
 	uint64_t whole, fraction;
 	unsigned decimals, digits; /* behind the point; in all, without a leading "0." */
+	int exponent;
 };
 
 static ALWAYS_INLINE size_t
@@ -124,7 +125,21 @@ take_digits(const char *at, size_t from, size_t len, uint64_t *value)
 	return from;
 }
 
-/* Returns the length, or 0. An exponent or a hexadecimal number would go on with 'e' or 'x'. */
+/* Reads an exponent of one or two digits, and returns its end, or 0. */
+static size_t
+take_exponent(const char *at, size_t from, size_t len, int *exponent)
+{
+	bool negative = from < len && at[from] == '-';
+	uint64_t size = 0;
+	from += negative || (from < len && at[from] == '+');
+	size_t end = take_digits(at, from, len, &size);
+	if (end == from || end - from > 2)
+		return 0;
+	*exponent = negative ? -(int)size : (int)size;
+	return end;
+}
+
+/* Returns the length, or 0. A hexadecimal number would go on with 'x'. */
 static ALWAYS_INLINE size_t
 take_parts(const char *at, size_t len, struct parts *p)
 {
@@ -134,10 +149,12 @@ take_parts(const char *at, size_t len, struct parts *p)
 		end = take_digits(at, point + 1, len, &p->fraction);
 	size_t decimals = end - point - (end > point);
 	if (point == sign || point - sign > DIGITS_MAX || decimals > DIGITS_MAX ||
-	    (end < len && ((at[end] | 0x20) == 'e' || (at[end] | 0x20) == 'x')))
+	    (end < len && (at[end] | 0x20) == 'x'))
 		return 0;
 	p->decimals = (unsigned)decimals;
 	p->digits = (unsigned)((p->whole > 0 ? point - sign : 0) + decimals);
+	if (end < len && (at[end] | 0x20) == 'e')
+		return take_exponent(at, end + 1, len, &p->exponent);
 	return end;
 }
 
@@ -161,9 +178,10 @@ decimal_read(const char *at, size_t len, double *value)
 {
 	struct parts p = {0};
 	size_t end = take_parts(at, len, &p);
-	if (end == 0 || p.digits > DIGITS_MAX)
+	unsigned places = p.decimals - (unsigned)p.exponent; /* a negative number is too large */
+	if (end == 0 || p.digits > DIGITS_MAX || places > DIGITS_MAX)
 		return 0;
-	uint64_t scale = tens[p.decimals], digits = p.whole * scale + p.fraction;
+	uint64_t scale = tens[places], digits = p.whole * tens[p.decimals] + p.fraction;
 	double size = (double)digits;
 	if (scale > 1 && digits <= UINT64_C(1) << DBL_MANT_DIG)
 		size /= (double)scale; /* both are exact, so only the quotient is rounded */
@@ -178,7 +196,7 @@ decimal_read_long(const char *at, size_t len, long double *value)
 {
 	struct parts p = {0};
 	size_t end = take_parts(at, len, &p);
-	if (end == 0 || p.decimals > LONG_DECIMALS_MAX || LDBL_MANT_DIG < 64)
+	if (end == 0 || p.exponent != 0 || p.decimals > LONG_DECIMALS_MAX || LDBL_MANT_DIG < 64)
 		return 0;
 	uint64_t scale = tens[p.decimals];
 	__uint128_t digits = (__uint128_t)p.whole * scale + p.fraction;

@@ -12,8 +12,8 @@
  * They return 0 for a number that they do not handle. precision is at least 1. */
 size_t decimal_fixed(long double value, unsigned decimals, char at[DECIMAL_TEXT_MAX]);
 size_t decimal_general(double value, unsigned precision, char at[DECIMAL_TEXT_MAX]);
-/* These read "[-]digits[.digits]" as strtod() and strtold() do, from at most len bytes. They stop
- * at any other byte, such as a zero. They return the length of the number, or 0 if it has another
- * form or too many digits. */
+/* These read "[-]digits[.digits]" as strtod() and strtold() do, from at most len bytes, and the
+ * first also small exponents, as replies have them. They stop at any other byte, such as a zero.
+ * They return the length of the number, or 0 if it has another form or too many digits. */
 size_t decimal_read(const char *at, size_t len, double *value);
 size_t decimal_read_long(const char *at, size_t len, long double *value);

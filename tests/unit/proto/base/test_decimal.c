@@ -75,10 +75,15 @@ add_digits(char *at, struct prng *prng)
 static void
 draw_text(struct prng *prng, char *at)
 {
-	static const char *const ends[] = {"", "", "", "", ",", " ", "e3", "E-2", "x1f", ".5", "e"};
+	static const char *const ends[] = {"",    "",   "",  "",   ",",   " ",     "e3", "E-2",
+					   "x1f", ".5", "e", "e+", "e-0", "e+007", "e1e"};
 	if (prng_below(prng, 4) == 0) { /* halfway between two doubles, or nearly */
 		uint64_t odd = UINT64_C(1) << 53 | prng_next(prng) >> 11 | 1;
 		sprintf(at, "%.3Lf", ldexpl((long double)odd, (int)prng_below(prng, 8) - 4));
+		return;
+	}
+	if (prng_below(prng, 6) == 0) {
+		sprintf(at, "%.*e", (int)prng_below(prng, 20), draw(prng));
 		return;
 	}
 	if (prng_below(prng, 4) == 0)
@@ -115,6 +120,7 @@ START_TEST(texts_are_read_as_libc_reads_them)
 	}
 	ck_assert_uint_gt(handled, ROUNDS / 4);
 	ck_assert_uint_gt(handled_long, ROUNDS / 4);
+	ck_assert_uint_eq(decimal_read("1.2345678901e+6", SIZE_MAX, &(double){0}), 15);
 }
 END_TEST
 
