@@ -89,6 +89,7 @@ take(struct interpreter *in, size_t size)
 	if (spare == NULL)
 		return in->allocator->alloc(in->allocator, SPARE_SIZE(class));
 	in->spare[class] = spare->next;
+	__builtin_prefetch(spare->next, 1);
 	in->spare_bytes -= SPARE_SIZE(class);
 	return spare;
 }

@@ -19,6 +19,7 @@
 #include "proto/base/decimal.h"
 
 #define SHORT_TEXT_MAX 4096u
+#define SHORT_KEY_MAX  12u
 
 enum { INVALID_REFUSED, INVALID_ALLOWED, INVALID_AS_NULL };
 
@@ -446,19 +447,29 @@ take_unicode(struct reader *r)
 	return true;
 }
 
+/* Most keys end before a call of libc would pay. */
+static inline size_t
+plain_length(const char *at)
+{
+	for (size_t len = 0; len < SHORT_KEY_MAX; len++)
+		if (at[len] == '"' || at[len] == '\\' || at[len] == '\0')
+			return len;
+	return SHORT_KEY_MAX + strcspn(at + SHORT_KEY_MAX, "\"\\");
+}
+
 static enum token
 take_string(struct reader *r)
 {
 	static const char escapes[] = "\"\\/btnfr", meant[] = "\"\\/\b\t\n\f\r";
 	r->string = ++r->at;
-	r->string_len = strcspn(r->at, "\"\\");
+	r->string_len = plain_length(r->at);
 	if (r->at[r->string_len] == '"') {
 		r->at += r->string_len + 1;
 		return T_STRING;
 	}
 	r->text.len = 0;
 	while (*r->at != '"') {
-		size_t plain = strcspn(r->at, "\"\\");
+		size_t plain = plain_length(r->at);
 		lua_bytes_add(&r->text, r->at, plain);
 		r->at += plain;
 		if (*r->at == '\0')

@@ -1,9 +1,9 @@
-/* app/db/script/lua_strings.c - interns Lua's long strings by a hash of all their bytes.
+/* app/db/script/lua_strings.c - interns Lua's strings by a hash of all their bytes.
  *
  * Lua 5.1 hashes at most 32 bytes of a string. Long strings that differ only in the other bytes
  * share one chain, so creating n of them takes n * n steps. Redis hashes every byte, and the hash
  * also decides the order of pairs(). The linker therefore sends Lua's calls of luaS_newlstr() here
- * (--wrap in meson.build).
+ * (--wrap in meson.build). Short strings get Lua's own hash that way, and are found sooner.
  *
  * Lua installs no header for its internal structs, so the fields that are needed are declared here.
  */
@@ -12,10 +12,11 @@
 #include <stdint.h>
 #include <string.h>
 
+#include "proto/base/bytes.h"
+
 _Static_assert(LUA_VERSION_NUM == 501, "the structs below have the layout of Lua 5.1");
 
-#define SAMPLED_FROM 32u /* Lua hashes every byte of a shorter string */
-#define WHITES       3u  /* the collector's two white bits, of which one is current */
+#define WHITES 3u /* the collector's two white bits, of which one is current */
 
 struct string { /* TString */
 	struct string *next;
@@ -45,8 +46,6 @@ struct thread_state { /* the beginning of lua_State */
 void *lua_reallocate(lua_State *L, void *at, size_t old_size, size_t size) __asm__("luaM_realloc_");
 void lua_resize_strings(lua_State *L, int size) __asm__("luaS_resize");
 
-struct string *intern_short(lua_State *L, const char *at,
-			    size_t len) __asm__("__real_luaS_newlstr");
 struct string *intern_string(lua_State *L, const char *at,
 			     size_t len) __asm__("__wrap_luaS_newlstr");
 
@@ -62,14 +61,13 @@ hash_all(const char *at, size_t len)
 struct string *
 intern_string(lua_State *L, const char *at, size_t len)
 {
-	if (len < SAMPLED_FROM)
-		return intern_short(L, at, len);
 	struct shared_state *g = ((struct thread_state *)L)->shared;
 	unsigned hash = hash_all(at, len);
 	struct string **bucket = &g->buckets[hash & (unsigned)(g->size - 1)], *s;
 	uint8_t white = g->current_white & WHITES;
 	for (s = *bucket; s != NULL; s = s->next) {
-		if (s->hash != hash || s->len != len || memcmp(s->bytes, at, len) != 0)
+		if (s->hash != hash || s->len != len ||
+		    !bytes_equal((const uint8_t *)s->bytes, (const uint8_t *)at, len))
 			continue;
 		if (s->marks & (white ^ WHITES)) /* garbage that has not been swept is used again */
 			s->marks ^= WHITES;

@@ -10,7 +10,7 @@ lua = declare_dependency(
 lua_bitop = cc.find_library('lua5.1-bitop', static: true)
 
 script_lib = static_library('script',
-  files('code_facts.c', 'declared_keys.c', 'first_line.c', 'interpreter.c', 'lib_bit.c', 'lib_cjson.c', 'lib_cmsgpack.c', 'lib_os.c', 'lib_random.c', 'lib_struct.c', 'library.c', 'lua_bytes.c', 'redis_api.c', 'register_function.c', 'replies.c', 'sandbox.c', 'script_cache.c', 'short_script.c'),
+  files('code_facts.c', 'declared_keys.c', 'first_line.c', 'interpreter.c', 'lib_bit.c', 'lib_cjson.c', 'lib_cmsgpack.c', 'lib_os.c', 'lib_random.c', 'lib_string.c', 'lib_struct.c', 'library.c', 'lua_bytes.c', 'redis_api.c', 'register_function.c', 'replies.c', 'sandbox.c', 'script_cache.c', 'short_script.c'),
   include_directories: root,
   dependencies: [proto_dep, store_dep, lua, lua_bitop],
   c_args: march + whole + ['-ffp-contract=off']) # numbers round as in Lua

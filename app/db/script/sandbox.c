@@ -338,6 +338,12 @@ string_find(lua_State *L)
 	return lua_toboolean(L, 4) ? lua_tocfunction(L, lua_upvalueindex(1))(L) : string_matched(L);
 }
 
+static int
+string_gmatch(lua_State *L)
+{
+	return script_push_splitter(L) ? 1 : string_matched(L);
+}
+
 /* ---- the globals ---- */
 
 /* __index of the globals. Valkey's scripts and libraries know the table redis as server, too, and a
@@ -415,7 +421,8 @@ open_libraries(lua_State *L, const char *version)
 {
 	static const char *const writes[] = {"insert", "remove", "sort", "setn", NULL};
 	static const char *const reads[] = {"foreach", "foreachi", NULL};
-	static const char *const matches[] = {"match", "gmatch", "gfind", "gsub", NULL};
+	static const char *const matches[] = {"match", "gsub", NULL};
+	static const char *const iterates[] = {"gmatch", "gfind", NULL};
 	static const char *const finds[] = {"find", NULL};
 	open_library(L, luaopen_base, "");
 	open_library(L, luaopen_table, LUA_TABLIBNAME);
@@ -428,6 +435,8 @@ open_libraries(lua_State *L, const char *version)
 	lua_getglobal(L, LUA_STRLIBNAME);
 	guard(L, string_matched, matches);
 	guard(L, string_find, finds);
+	guard(L, string_gmatch, iterates);
+	script_replace_cases(L);
 	lua_getglobal(L, LUA_MATHLIBNAME);
 	script_replace_random(L);
 	lua_pop(L, 3);
