@@ -12,9 +12,13 @@
 bool
 span_is(struct span word, const char *text)
 {
-	if (word.len > 0 && ((word.at[0] ^ (uint8_t)text[0]) & 0xdf) != 0)
-		return false; /* most words differ in their first letter */
-	return strlen(text) == word.len && strncasecmp(text, (const char *)word.at, word.len) == 0;
+	for (size_t i = 0; i < word.len; i++) {
+		unsigned wanted = (uint8_t)text[i],
+			 case_bit = (wanted | 0x20) - 'a' < 26 ? 0x20 : 0;
+		if (wanted == 0 || (word.at[i] | case_bit) != (wanted | case_bit))
+			return false;
+	}
+	return text[word.len] == '\0';
 }
 
 bool

@@ -6,7 +6,9 @@
 
 #include "app/db/cmd/values/vectors.h"
 #include "proto/base/assert.h"
+#include "proto/base/bytes.h"
 #include "proto/base/compiler.h"
+#include "proto/base/prefetch.h"
 
 #ifdef __aarch64__
 #include <arm_neon.h>
@@ -15,6 +17,8 @@
 #define BLOCK      64u   /* bytes */
 #define AVX2_BLOCK 256u  /* likewise */
 #define AVX512_MIN 4096u /* likewise */
+#define FOLD_AHEAD 512u  /* likewise */
+#define FOLD_PIECE 4096u /* likewise */
 
 typedef uint8_t vector __attribute__((vector_size(16), aligned(1), may_alias));
 
@@ -235,6 +239,89 @@ bits_combine(uint8_t *to, size_t len, enum bit_gate gate, struct span a, struct 
 	memset(to + longer.len, gate == BIT_NOR ? 0xff : 0, len - longer.len);
 }
 
+/* These loops keep a block of the result in registers, while they read it from all sources. */
+#ifdef __x86_64__
+static ALWAYS_INLINE AVX2 void
+fold_gate_avx2(uint8_t *to, size_t len, const struct span *sources, unsigned count,
+	       enum bit_gate gate)
+{
+	for (size_t at = 0; at < len; at += BLOCK) {
+		__m256i low = avx2_load(sources[0].at + at),
+			high = avx2_load(sources[0].at + at + 32);
+		for (unsigned k = 1; k < count; k++) {
+			prefetch_line(sources[k].at + at + FOLD_AHEAD);
+			low = GATE(gate, low, avx2_load(sources[k].at + at));
+			high = GATE(gate, high, avx2_load(sources[k].at + at + 32));
+		}
+		avx2_store(to + at, low);
+		avx2_store(to + at + 32, high);
+	}
+}
+
+static AVX2 void
+fold_avx2(uint8_t *to, size_t len, const struct span *sources, unsigned count, enum bit_gate gate)
+{
+	WITH_CONSTANT_GATE(fold_gate_avx2, gate, to, len, sources, count);
+}
+#endif
+
+static ALWAYS_INLINE void
+fold_gate_portable(uint8_t *to, size_t len, const struct span *sources, unsigned count,
+		   enum bit_gate gate)
+{
+	for (size_t at = 0; at < len; at += BLOCK) {
+		const vector *v = (const vector *)(sources[0].at + at);
+		vector block[BLOCK / sizeof(vector)] = {v[0], v[1], v[2], v[3]};
+		for (unsigned k = 1; k < count; k++) {
+			v = (const vector *)(sources[k].at + at);
+#pragma GCC unroll 4
+			for (unsigned i = 0; i < BLOCK / sizeof(vector); i++)
+				block[i] = GATE(gate, block[i], v[i]);
+		}
+		memcpy(to + at, block, BLOCK);
+	}
+}
+
+/* len is a multiple of BLOCK, and no source is shorter. */
+static void
+fold_blocks(uint8_t *to, size_t len, const struct span *sources, unsigned count, enum bit_gate gate)
+{
+#ifdef __x86_64__
+	if (len >= AVX2_BLOCK && has_avx2()) {
+		fold_avx2(to, len, sources, count, gate);
+		return;
+	}
+#endif
+	WITH_CONSTANT_GATE(fold_gate_portable, gate, to, len, sources, count);
+}
+
+static struct span
+piece_of(struct span all, size_t from, size_t len)
+{
+	if (from >= all.len)
+		return (struct span){all.at, 0};
+	return (struct span){all.at + from, all.len - from < len ? all.len - from : len};
+}
+
+/* Behind the end of the shortest source, a piece of the result stays in the first-level cache
+ * while the sources are added to it. */
+void
+bits_fold(uint8_t *to, size_t len, enum bit_gate gate, const struct span *sources, unsigned count)
+{
+	size_t common = len;
+	ASSERT(count >= 2);
+	for (unsigned k = 0; k < count; k++)
+		common = sources[k].len < common ? sources[k].len : common;
+	common -= common % BLOCK;
+	fold_blocks(to, common, sources, count, gate);
+	for (size_t at = common; at < len; at += FOLD_PIECE) {
+		size_t size = len - at < FOLD_PIECE ? len - at : FOLD_PIECE;
+		struct span so_far = piece_of(sources[0], at, size);
+		for (unsigned k = 1; k < count; k++, so_far = (struct span){to + at, size})
+			bits_combine(to + at, size, gate, so_far, piece_of(sources[k], at, size));
+	}
+}
+
 /* ---- fields ---- */
 
 static int64_t
@@ -250,6 +337,9 @@ int64_t
 bits_read(struct span bytes, const struct bit_field *field)
 {
 	uint64_t end = (field->offset + field->width + 7) / 8;
+	if (field->offset / 8 + 8 <= bytes.len && end <= field->offset / 8 + 8)
+		return widen(field, load_be64(bytes.at + field->offset / 8) >>
+					    (64 - field->offset % 8 - field->width));
 	__uint128_t window = 0; /* a field lies in up to nine bytes */
 	for (uint64_t i = field->offset / 8; i < end; i++)
 		window = window << 8 | (i < bytes.len ? bytes.at[i] : 0u);

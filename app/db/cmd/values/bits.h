@@ -24,6 +24,9 @@ enum bit_gate { BIT_AND, BIT_OR, BIT_XOR, BIT_AND_NOT /* a and not b */, BIT_NOR
 /* Writes len bytes of a combined with b (rule "Bits past the end"). Neither is longer than len.
  * Each may begin at to, but must not overlap it otherwise. */
 void bits_combine(uint8_t *to, size_t len, enum bit_gate gate, struct span a, struct span b);
+/* Does the same for two or more sources, from left to right. Only the first may begin at to. */
+void bits_fold(uint8_t *to, size_t len, enum bit_gate gate, const struct span *sources,
+	       unsigned count);
 
 struct bit_field {
 	bool is_signed;

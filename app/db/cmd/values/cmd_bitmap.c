@@ -200,7 +200,6 @@ cmd_bitpos(struct server *server, struct call *call, struct resp_writer *w)
 #define ADOPTED_MIN  65536u /* such a result is stored without a copy */
 #define ONE_PIECE    4096u  /* bytes that BITOP ONE combines at a time */
 #define FOLDED_MAX   16u    /* sources of BITOP that are combined in one pass */
-#define FOLDED_PIECE 4096u  /* bytes */
 
 /* In DIFF, DIFF1 and ANDOR, X is the first source and Y the OR of the others. */
 enum bit_operation {
@@ -232,35 +231,19 @@ source(struct server *server, const struct call *call, uint32_t i)
 	return value_of(i < call->argc ? find_key(server, call->argv[i]) : NULL);
 }
 
-static struct span
-piece_of(struct span all, size_t from, size_t len)
-{
-	if (from >= all.len)
-		return (struct span){all.at, 0};
-	return (struct span){all.at + from, all.len - from < len ? all.len - from : len};
-}
-
-/* Combines the sources from argv[first] on. Returns the result, which a single source is itself. A
- * piece of the result stays in the first-level cache while several sources are added to it. */
+/* Combines the sources from argv[first] on. Returns the result, which a single source is itself. */
 static struct span
 fold(struct server *server, const struct call *call, uint32_t first, enum bit_gate gate,
      struct span room)
 {
-	struct span result = source(server, call, first), sources[FOLDED_MAX];
-	for (uint32_t next = first + 1; next < call->argc; result = room) {
-		unsigned count = 0;
+	struct span sources[FOLDED_MAX] = {source(server, call, first)};
+	for (uint32_t next = first + 1; next < call->argc; sources[0] = room) {
+		unsigned count = 1;
 		while (count < FOLDED_MAX && next < call->argc)
 			sources[count++] = source(server, call, next++);
-		size_t most = count > 1 ? FOLDED_PIECE : room.len;
-		for (size_t done = 0; done < room.len; done += most) {
-			struct span to = piece_of(room, done, most),
-				    so_far = piece_of(result, done, most);
-			for (unsigned i = 0; i < count; i++, so_far = to)
-				bits_combine((uint8_t *)(uintptr_t)to.at, to.len, gate, so_far,
-					     piece_of(sources[i], done, most));
-		}
+		bits_fold((uint8_t *)(uintptr_t)room.at, room.len, gate, sources, count);
 	}
-	return result;
+	return sources[0];
 }
 
 /* at has 2 * len bytes: its second half collects the bits that are set in several sources. */
@@ -371,6 +354,8 @@ cmd_bitop(struct server *server, struct call *call, struct resp_writer *w)
 
 /* ---- BITFIELD ---- */
 
+#define FIELDS_KEPT 16u
+
 enum field_kind { FIELD_GET, FIELD_SET, FIELD_INCRBY, FIELD_OVERFLOW, FIELD_UNKNOWN };
 
 struct field_operation {
@@ -452,24 +437,55 @@ take_field_operation(struct server *server, struct call *call, uint32_t *i,
 	return true;
 }
 
-/* Validates all operations, counts them, and finds the last bit that any writes (-1 if none
- * does). */
+/* The operations of a call. Those behind the first FIELDS_KEPT are parsed again in each pass. */
+struct field_list {
+	struct server *server;
+	struct call *call;
+	size_t count;
+	int64_t last_written; /* the last bit that any operation writes; -1 if none does */
+	struct field_operation kept[FIELDS_KEPT], current;
+	uint32_t behind_kept, next; /* indexes of arguments */
+};
+
+/* Validates all operations. */
 static bool
-survey_fields(struct server *server, struct call *call, size_t *count, int64_t *last_written,
-	      struct resp_writer *w)
+survey_fields(struct server *server, struct call *call, struct field_list *l, struct resp_writer *w)
 {
 	struct field_operation o = {.overflow = BIT_WRAP};
-	*count = 0;
-	*last_written = -1;
+	l->server = server;
+	l->call = call;
+	l->count = 0;
+	l->last_written = -1;
 	for (uint32_t i = 2; i < call->argc;) {
 		if (!take_field_operation(server, call, &i, &o, w))
 			return false;
-		*count += o.kind != FIELD_OVERFLOW;
+		if (o.kind == FIELD_OVERFLOW)
+			continue;
+		if (l->count++ < FIELDS_KEPT) {
+			l->kept[l->count - 1] = o;
+			l->behind_kept = i;
+		}
 		int64_t last = (int64_t)(o.field.offset + o.field.width) - 1;
-		if ((o.kind == FIELD_SET || o.kind == FIELD_INCRBY) && last > *last_written)
-			*last_written = last;
+		if (o.kind != FIELD_GET && last > l->last_written)
+			l->last_written = last;
 	}
 	return true;
+}
+
+/* Call this for each operation in turn. OVERFLOW is not counted as one. */
+static const struct field_operation *
+nth_field(struct field_list *l, size_t nth, struct resp_writer *w)
+{
+	if (nth < FIELDS_KEPT)
+		return &l->kept[nth];
+	if (nth == FIELDS_KEPT) {
+		l->current = l->kept[FIELDS_KEPT - 1];
+		l->next = l->behind_kept;
+	}
+	while (take_field_operation(l->server, l->call, &l->next, &l->current, w) &&
+	       l->current.kind == FIELD_OVERFLOW)
+		;
+	return &l->current;
 }
 
 /* Computes the field's value after SET or INCRBY. Returns false if OVERFLOW FAIL applies. */
@@ -504,14 +520,14 @@ run_field(const struct field_operation *o, struct span value, uint8_t *at, bool 
 /* Returns whether any operation changes the value. Each is tried on the present value, which is
  * right up to the first one that changes it. */
 static bool
-fields_change(struct server *server, struct call *call, struct span value, struct resp_writer *w)
+fields_change(struct field_list *l, struct span value, struct resp_writer *w)
 {
-	struct field_operation o = {.overflow = BIT_WRAP};
-	for (uint32_t i = 2; i < call->argc && take_field_operation(server, call, &i, &o, w);) {
-		if (o.kind != FIELD_SET && o.kind != FIELD_INCRBY)
+	for (size_t i = 0; i < l->count; i++) {
+		const struct field_operation *o = nth_field(l, i, w);
+		if (o->kind == FIELD_GET)
 			continue;
-		int64_t old = bits_read(value, &o.field), now;
-		if (next_of(&o, old, &now) && now != old)
+		int64_t old = bits_read(value, &o->field), now;
+		if (next_of(o, old, &now) && now != old)
 			return true;
 	}
 	return false;
@@ -520,12 +536,11 @@ fields_change(struct server *server, struct call *call, struct span value, struc
 static void
 cmd_bitfield(struct server *server, struct call *call, struct resp_writer *w)
 {
-	struct field_operation o = {.overflow = BIT_WRAP};
-	size_t count;
-	int64_t last, changes = 0;
+	struct field_list list;
 	uint8_t *at = NULL;
-	if (!survey_fields(server, call, &count, &last, w))
+	if (!survey_fields(server, call, &list, w))
 		return;
+	int64_t last = list.last_written, changes = 0;
 	if (last >= 0 && (call->command->flags & COMMAND_READONLY)) {
 		resp_error(w, "ERR BITFIELD_RO only supports the GET subcommand");
 		return;
@@ -534,21 +549,20 @@ cmd_bitfield(struct server *server, struct call *call, struct resp_writer *w)
 		last >= 0 ? use_key(server, &call->key) : find_first_key(server, call);
 	if (!check_type(e, VALUE_STRING, w))
 		return;
+	for (size_t i = 0; i < list.count && i < FIELDS_KEPT; i++)
+		if (has_bit(value_of(e), list.kept[i].field.offset))
+			__builtin_prefetch(value_of(e).at + list.kept[i].field.offset / 8);
 	bool grows = last >= 0 && !has_bit(value_of(e), (uint64_t)last);
-	if (grows || (last >= 0 && fields_change(server, call, value_of(e), w))) {
+	if (grows || (last >= 0 && fields_change(&list, value_of(e), w))) {
 		at = room_for_bit(server, call, (uint64_t)last, w);
 		if (at == NULL)
 			return;
 		e = find_key(server, call->argv[1]);
 	}
 	struct span value = value_of(e);
-	resp_array(w, count);
-	for (uint32_t i = 2; i < call->argc;) {
-		if (!take_field_operation(server, call, &i, &o, w))
-			return; /* survey_fields() would have said so */
-		if (o.kind != FIELD_OVERFLOW)
-			changes += run_field(&o, value, at, grows, w);
-	}
+	resp_array(w, list.count);
+	for (size_t i = 0; i < list.count; i++)
+		changes += run_field(nth_field(&list, i, w), value, at, grows, w);
 	if (changes > 0)
 		keyspace_count_changes(server->keys, changes - 1);
 }

@@ -7,6 +7,7 @@
 
 #include "app/db/cmd/values/vectors.h"
 #include "proto/base/assert.h"
+#include "proto/base/bytes.h"
 
 #define INDEX_BITS 14
 #define VALUE_BITS 50 /* of the hash, behind those of the index */
@@ -86,7 +87,9 @@ hash_of(struct span bytes)
 		hash = (hash ^ word * factor) * factor;
 	}
 	word = 0;
-	for (size_t i = bytes.len & 7; i > 0; i--)
+	if (bytes.len >= 8) /* two shifts, since the count may be 64 */
+		word = load_le64(bytes.at + bytes.len - 8) >> (63 - 8 * (bytes.len & 7)) >> 1;
+	for (size_t i = bytes.len < 8 ? bytes.len : 0; i > 0; i--)
 		word = word << 8 | at[i - 1];
 	if (bytes.len & 7)
 		hash = (hash ^ word) * factor;

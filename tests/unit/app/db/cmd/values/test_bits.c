@@ -88,6 +88,36 @@ START_TEST(combined_strings_are_those_of_the_model)
 }
 END_TEST
 
+START_TEST(folded_strings_are_those_of_the_model)
+{
+	enum { SOURCES = 6, LONGEST = 9000 };
+	static uint8_t rooms[SOURCES + 1][LONGEST + 64], want[sizeof(rooms[0])];
+	struct prng prng;
+	prng_seed(&prng, 4);
+	for (unsigned round = 0; round < 400; round++) {
+		struct span sources[SOURCES];
+		enum bit_gate gate = (enum bit_gate)prng_below(&prng, BIT_NOR + 1);
+		unsigned count = 2 + (unsigned)prng_below(&prng, SOURCES - 1);
+		size_t len = prng_below(&prng, round & 4 ? LONGEST : 400), skew = round % 31;
+		for (unsigned k = 0; k < count; k++) {
+			scribble(&prng, rooms[k], len + skew);
+			sources[k] = (struct span){rooms[k] + skew,
+						   round & 1 ? len : prng_below(&prng, len + 1)};
+		}
+		uint8_t *room = rooms[round & 2 ? 0 : SOURCES];
+		memcpy(want, room, sizeof(want));
+		for (size_t i = 0; i < len; i++)
+			for (unsigned k = 0; k < count; k++) {
+				uint8_t next = i < sources[k].len ? sources[k].at[i] : 0;
+				want[skew + i] =
+					k == 0 ? next : model_gate(gate, want[skew + i], next);
+			}
+		bits_fold(room + skew, len, gate, sources, count);
+		ck_assert_int_eq(memcmp(room, want, sizeof(want)), 0);
+	}
+}
+END_TEST
+
 START_TEST(a_field_holds_what_was_written_and_its_neighbours_stay)
 {
 	struct prng prng;
@@ -187,6 +217,7 @@ main(void)
 {
 	return RUN_CASES("bits", counts_and_positions_are_those_of_the_model,
 			 combined_strings_are_those_of_the_model,
+			 folded_strings_are_those_of_the_model,
 			 a_field_holds_what_was_written_and_its_neighbours_stay,
 			 behind_the_end_there_are_zeros, overflow_wraps_saturates_or_fails,
 			 long_strings_are_counted_at_any_alignment);
