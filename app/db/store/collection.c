@@ -47,7 +47,7 @@ create_as(struct allocator *a, const struct collection *form)
 	c->items.shape = form->items.shape;
 	if (form->type == VALUE_ZSET)
 		c->scores = tree_empty(form->scores.shape);
-	else if (form->timed)
+	else if (collection_has_index(form))
 		c->times = NULL;
 	return c;
 }
@@ -270,7 +270,7 @@ bool
 collection_remove(struct allocator *a, const struct collection_rules *rules, struct collection *c,
 		  struct tree_cursor *at)
 {
-	if (c->timed) {
+	if (collection_has_index(c)) {
 		if (!tree_own(a, &c->items, at))
 			return false;
 		struct item field = tree_item(at);
@@ -282,17 +282,14 @@ collection_remove(struct allocator *a, const struct collection_rules *rules, str
 }
 
 struct collection *
-collection_timed(struct allocator *a, const struct collection_rules *rules,
-		 const struct collection *c)
+collection_timed(struct allocator *a, bool small)
 {
-	struct collection form = {.type = VALUE_HASH, .timed = 1, .encoding = ENCODING_HASHTABLE};
-	ASSERT(c->type == VALUE_HASH && !c->timed);
-	struct collection *timed = create_as(a, &form);
-	if (timed == NULL)
-		return NULL;
-	timed->items = tree_ref(&c->items);
-	timed->times = time_index_create(a);
-	if (timed->times != NULL && reshape(a, rules, &timed->items, pairs_by_hash))
+	struct collection *timed = create_as(
+		a, &(struct collection){.type = VALUE_HASH,
+					.timed = 1,
+					.encoding = ENCODING_HASHTABLE,
+					.items.shape = small ? pairs_by_time : pairs_by_hash});
+	if (timed == NULL || small || (timed->times = time_index_create(a)) != NULL)
 		return timed;
 	collection_destroy(a, timed);
 	return NULL;
@@ -457,8 +454,11 @@ move_score(struct allocator *a, const struct collection_rules *rules, struct col
 	} else {
 		owned = tree_own(a, &c->scores, at);
 	}
-	if (!owned || (large && !tree_own(a, &c->items, &place->at)) ||
-	    !tree_set_key(a, &c->scores, at, score_key(to), name))
+	if (!owned || (large && !tree_own(a, &c->items, &place->at)))
+		return PUT_FULL;
+	struct item item = {
+		.key = score_key(to), .name = name, .name_blob = tree_item(at).name_blob};
+	if (!tree_set_key(a, &c->scores, at, &item))
 		return PUT_FULL;
 	bool moved = !large || tree_set_value(a, &c->items, &place->at, value);
 	ASSERT(moved);

@@ -8,7 +8,8 @@
  *     zset       small   scores: by score, then name; names by linear search. Scores have four
  *                        bytes as long as all are integers
  *                else    scores, and items: by hash of the name, with the score as value
- *     hash with times    items: by hash of the name, and their times beside it (time_index.h)
+ *     timed hash small   items: by expire time, then name; names by linear search (field_times.h)
+ *                else    items: by hash of the name, and their times beside it (time_index.h)
  *     stream             items: nodes of entries; more trees for its groups (stream.h)
  *
  * - Rule "No empty collections". A key never has an empty collection: the caller that removes the
@@ -16,8 +17,8 @@
  * - If there is no memory nothing has changed.
  * - Rule "Encodings only grow". The encoding follows Redis's limits and never goes back to a
  *   smaller one. It determines the form in memory, except that linear search ends at SMALL_MAX,
- *   whatever the limits are. A set of strings is always ENCODING_HASHTABLE, but a small one has the
- *   small form.
+ *   whatever the limits are. A set of strings or a timed hash is always ENCODING_HASHTABLE, but a
+ *   small one has the small form.
  * - A complete scan with collection_scan() visits every item that exists all the time exactly
  *   once.
  */
@@ -65,16 +66,23 @@ struct collection_rules {
 struct collection {
 	struct tree items;
 	uint8_t type : 3;     /* enum value_type */
-	uint8_t timed : 1;    /* a hash that has the field times */
+	uint8_t timed : 1;    /* a hash whose fields may have times */
 	uint8_t encoding : 3; /* enum encoding */
 	uint8_t kept : 1;     /* it is from collection_keep() */
 	/* The struct is allocated without this union where neither is needed. */
 	union {
 		struct tree scores;       /* of a zset */
-		struct collection *times; /* of a timed hash: maybe empty (time_index.h) */
+		struct collection *times; /* see collection_has_index(); maybe empty */
 	};
 };
 _Static_assert(offsetof(struct collection, scores) == 16, "small collections are counted in bytes");
+
+/* Returns whether it is a timed hash that is not small, and so has the field times. */
+static inline bool
+collection_has_index(const struct collection *c)
+{
+	return c->timed && c->items.shape.scattered;
+}
 
 enum put_result { PUT_NEW, PUT_OLD, PUT_FULL };
 
@@ -137,10 +145,9 @@ enum put_result collection_put_hinted(struct allocator *a, const struct collecti
  * is no memory. */
 bool collection_remove(struct allocator *a, const struct collection_rules *rules,
 		       struct collection *c, struct tree_cursor *at);
-/* Returns a hash with the same fields and with memory for their expire times, encoded as a hash
- * table, or NULL if there is no memory. Only field_times.c needs this. */
-struct collection *collection_timed(struct allocator *a, const struct collection_rules *rules,
-				    const struct collection *c);
+/* Returns an empty timed hash, which has an index of times unless it is small, or NULL if there is
+ * no memory. Only field_times.c needs this. */
+struct collection *collection_timed(struct allocator *a, bool small);
 
 /* ---- zset ---- */
 

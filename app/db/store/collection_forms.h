@@ -15,6 +15,7 @@ static const struct shape by_position = {0}, pairs = {.has_value = 1},
 			  numbers = {.key_size = 1, .key_form = KEY_NUMBER},
 			  by_hash = {.key_size = 4, .scattered = 1},
 			  pairs_by_hash = {.key_size = 4, .has_value = 1, .scattered = 1},
+			  pairs_by_time = {.key_size = 6, .has_value = 1},
 			  integer_scores = {.key_size = 4, .key_form = KEY_SCORE},
 			  small_scores = {.key_size = 8},
 			  large_scores = {.key_size = 8, .scattered = 1};
@@ -25,7 +26,7 @@ collection_size(const struct collection *c)
 {
 	return c->type == VALUE_ZSET     ? sizeof(struct collection)
 	       : c->type == VALUE_STREAM ? sizeof(struct stream_value)
-	       : c->timed                ? offsetof(struct collection, times) + sizeof(c->times)
+	       : collection_has_index(c) ? offsetof(struct collection, times) + sizeof(c->times)
 					 : offsetof(struct collection, scores);
 }
 

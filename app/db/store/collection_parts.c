@@ -31,13 +31,19 @@ list_stream(struct stream_value *s, struct parts *p)
 		p->trees[p->count++] = trees[i];
 }
 
+static struct collection *
+times_of(const struct collection *c)
+{
+	return collection_has_index(c) ? c->times : NULL;
+}
+
 static ALWAYS_INLINE void
 parts_of(const struct collection *collection, struct parts *p)
 {
 	struct collection *c = (struct collection *)(uintptr_t)collection;
 	p->count = 0;
 	p->index = NULL;
-	p->times = c->timed ? c->times : NULL;
+	p->times = times_of(c);
 	struct collection *zset = c->type == VALUE_ZSET ? c : p->times;
 	if (c->type != VALUE_ZSET)
 		p->trees[p->count++] = &c->items;
@@ -87,9 +93,7 @@ share(struct allocator *a, const struct collection *c, enum reference_kind kind)
 	if (ref == NULL)
 		return NULL;
 	ASSERT(!c->kept);
-	if (c->timed)
-		ref->times = copy_header(a, c->times);
-	if (c->timed && ref->times == NULL) {
+	if (times_of(c) != NULL && (ref->times = copy_header(a, c->times)) == NULL) {
 		a->release(a, ref, collection_size(c));
 		return NULL;
 	}
@@ -220,7 +224,7 @@ collection_move_some(struct allocator *a, struct collection **moved, uint64_t *r
 	struct parts p;
 	uint64_t first;
 	struct collection *c = *moved = a->move(a, *moved, collection_size(*moved));
-	if (c->timed)
+	if (times_of(c) != NULL)
 		c->times = a->move(a, c->times, collection_size(c->times));
 	parts_of(c, &p);
 	for (;;) {
@@ -245,11 +249,12 @@ collection_check(const struct collection *c)
 		tree_check(p.trees[i]);
 	ASSERT(p.index == NULL || p.index->count == 0 ||
 	       p.index->count == p.trees[p.count - 2]->count);
-	if (c->timed) {
-		ASSERT(c->type == VALUE_HASH && p.times != NULL && p.times->type == VALUE_ZSET);
+	ASSERT(!c->timed || c->type == VALUE_HASH);
+	ASSERT(!c->timed || p.times != NULL || c->items.count <= SMALL_MAX);
+	if (p.times != NULL) {
+		ASSERT(p.times->type == VALUE_ZSET);
 		ASSERT(collection_count(p.times) <= c->items.count);
-		ASSERT(p.times->items.count ==
-		       (p.times->scores.shape.scattered ? p.times->scores.count : 0));
+		ASSERT(p.times->items.count == p.times->scores.count);
 	}
 	if (c->type == VALUE_STREAM)
 		stream_check((const struct stream_value *)c);

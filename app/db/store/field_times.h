@@ -1,8 +1,10 @@
 /* app/db/store/field_times.h - hash fields with an expire time of their own.
  *
- *     hash --HEXPIRE--> timed hash:  items   every field and its value, by hash of the name
- *                                    times   the fields that have a time (time_index.h)
+ *     hash --HEXPIRE--> small timed hash:  items   fields and values, with the time as their key
+ *                       else:              items   fields and values, by hash of the name
+ *                                          times   the fields that have a time (time_index.h)
  *
+ * - A timed hash is small within the limits of a listpack, and while its times fit in six bytes.
  * - A hash whose fields never had a time has no memory for times. Once it has some, it keeps it.
  * - An expired field stays until it is removed. The functions below let readers skip it.
  * - If there is no memory nothing has changed. One exception: if a field's old time cannot be
@@ -15,17 +17,18 @@
 
 #define FIELD_TIME_MAX ((uint64_t)INT64_MAX) /* later times are set to this one */
 
-/* Returns whether some field has an expire time. c may be NULL. */
-static inline bool
-hash_has_times(const struct collection *c)
-{
-	return c != NULL && c->timed && collection_count(c->times) > 0;
-}
-
 /* Returns when the field expires; FIELD_FOREVER: never, or there is no such field. */
 uint64_t field_time(const struct collection_rules *rules, struct collection *c, struct span name);
 /* Returns the earliest time of all fields; FIELD_FOREVER: none has one. */
 uint64_t field_times_first(const struct collection *c);
+/* Returns whether some field has an expire time. c may be NULL. */
+static inline bool
+hash_has_times(const struct collection *c)
+{
+	return c != NULL && c->timed &&
+	       (collection_has_index(c) ? c->times->scores.count > 0
+					: field_times_first(c) != FIELD_FOREVER);
+}
 /* Returns how many fields have expired. */
 uint64_t field_times_over(const struct collection *c, uint64_t now_ms);
 /* Sets *at, in c->items, to the field that expired first, or returns false if none has. *name is
@@ -33,10 +36,11 @@ uint64_t field_times_over(const struct collection *c, uint64_t now_ms);
 bool field_times_next_over(const struct collection *c, uint64_t now_ms, struct tree_cursor *at,
 			   struct span *name);
 /* Goes through all fields with a time, earliest first: field_times_name() returns the name,
- * field_times_at() the time, and tree_next() goes on. The hash must be a timed one. */
+ * field_times_at() the time, or FIELD_FOREVER behind the last, and tree_next() goes on. The hash
+ * must be a timed one. */
 void field_times_begin(const struct collection *c, struct tree_cursor *at);
 struct span field_times_name(const struct collection *c, const struct tree_cursor *at);
-uint64_t field_times_at(struct tree_cursor *at);
+uint64_t field_times_at(const struct tree_cursor *at);
 bool field_has_expired(const struct collection *c, struct tree_cursor *at, uint64_t now_ms);
 /* Returns whether the field at this cursor of c->items has not expired. */
 static inline bool

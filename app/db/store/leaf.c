@@ -13,6 +13,7 @@
 #include "proto/base/prefetch.h"
 
 #define BLOB_PREFETCH_MAX 512u /* bytes; the hardware prefetches the rest of a longer one */
+#define INLINE_COMPARED   16u  /* bytes of two names; most differ within them */
 
 _Static_assert(ITEM_INLINE_MAX < LEAF_BLOB, "a length is one byte");
 _Static_assert(sizeof(struct tree_node) +
@@ -24,7 +25,26 @@ int
 name_compare(struct span a, struct span b)
 {
 	size_t len = a.len < b.len ? a.len : b.len;
-	int order = len == 0 ? 0 : memcmp(a.at, b.at, len);
+	uint64_t x = 0, y = 0;
+	if (len >= sizeof(x)) { /* the last word may overlap the one before */
+		for (size_t i = 0; x == y && i < len && i < INLINE_COMPARED; i += sizeof(x)) {
+			size_t at = i + sizeof(x) < len ? i : len - sizeof(x);
+			x = load_be64(a.at + at);
+			y = load_be64(b.at + at);
+		}
+	} else if (len >= sizeof(uint32_t)) {
+		size_t last = len - sizeof(uint32_t);
+		x = (uint64_t)load_be32(a.at) << 32 | load_be32(a.at + last);
+		y = (uint64_t)load_be32(b.at) << 32 | load_be32(b.at + last);
+	} else {
+		for (size_t i = 0; i < len; i++) {
+			x = x << 8 | a.at[i];
+			y = y << 8 | b.at[i];
+		}
+	}
+	if (x != y)
+		return x < y ? -1 : 1;
+	int order = len > INLINE_COMPARED ? memcmp(a.at, b.at, len) : 0;
 	if (order != 0)
 		return order;
 	return (a.len > b.len) - (a.len < b.len);
@@ -155,6 +175,11 @@ leaf_texts_size(const struct tree_node *leaf, unsigned from, unsigned to)
 	if (lengths == 1 && !leaf->had_blobs) {
 		for (; from < to; from++, at += leaf->place_size)
 			size += *at;
+		return size;
+	}
+	if (lengths == 2 && !leaf->had_blobs) {
+		for (; from < to; from++, at += leaf->place_size)
+			size += (size_t)at[0] + at[1];
 		return size;
 	}
 	for (; from < to; from++, at += leaf->place_size)

@@ -5,7 +5,6 @@
 #include "app/db/store/collection_forms.h"
 #include "proto/base/assert.h"
 
-#define LINEAR_MAX     128u /* times without a tree by field */
 #define HASH_SIZE      sizeof(uint32_t)
 #define ANONYMOUS_SIZE sizeof(uint64_t)     /* of the value of an item by field */
 #define NAMED_SIZE     (ANONYMOUS_SIZE + 1) /* a name may be empty, so the size tells */
@@ -18,14 +17,8 @@ time_index_create(struct allocator *a)
 	if (times != NULL)
 		*times = (struct collection){.type = VALUE_ZSET,
 					     .items = tree_empty(pairs_by_hash),
-					     .scores = tree_empty(small_scores)};
+					     .scores = tree_empty(large_scores)};
 	return times;
-}
-
-static bool
-has_tree_by_field(const struct collection *times)
-{
-	return times->scores.shape.scattered;
 }
 
 /* ---- by time ---- */
@@ -85,57 +78,26 @@ add_by_field(struct allocator *a, struct tree *t, struct field_id field, bool na
 	return tree_insert(a, t, &at, &item);
 }
 
-/* Finds the anonymous item of a hash: by field if there is that tree, else by time. */
 static bool
 find_anonymous(const struct collection *times, uint32_t hash, struct tree_cursor *at)
 {
-	uint8_t name[HASH_SIZE];
-	if (has_tree_by_field(times))
-		return tree_find(&times->items, hash, NO_NAME, at) &&
-		       tree_item(at).value.len == ANONYMOUS_SIZE;
-	store_be32(name, hash);
-	return tree_find_linear(&times->scores, (struct span){name, sizeof(name)}, at);
+	return tree_find(&times->items, hash, NO_NAME, at) &&
+	       tree_item(at).value.len == ANONYMOUS_SIZE;
 }
 
 static uint64_t
-time_at(const struct collection *times, struct tree_cursor *at)
+time_at(struct tree_cursor *at)
 {
-	struct item item = tree_item(at);
-	return has_tree_by_field(times) ? load_le64(item.value.at) : item.key;
+	return load_le64(tree_item(at).value.at);
 }
 
-/* Returns a field's time, and sets the cursor as find_anonymous() does. */
+/* Returns a field's time, and sets the cursor to its item by field. */
 static uint64_t
 find_time(const struct collection *times, struct field_id field, struct tree_cursor *at)
 {
 	bool found = find_anonymous(times, field.hash, at) ||
-		     (has_tree_by_field(times) &&
-		      tree_find_near(&times->items, field.hash, field.name, at));
-	return found ? time_at(times, at) : FIELD_FOREVER;
-}
-
-/* Builds the tree by field, unless it exists. The tree by time gets the form for many items. */
-static bool
-grow(struct allocator *a, struct collection *times)
-{
-	struct tree by_time = tree_empty(large_scores), by_field = tree_empty(pairs_by_hash);
-	struct tree_cursor from, at;
-	if (has_tree_by_field(times))
-		return true;
-	for (tree_seek(&times->scores, 0, &from); !tree_at_end(&from); tree_next(&from)) {
-		struct item item = tree_item(&from);
-		struct field_id field = {.hash = hash_of(&item)};
-		if (!add_by_time(a, &by_time, field.hash, item.key, &at) ||
-		    !add_by_field(a, &by_field, field, false, item.key)) {
-			tree_release(a, &by_time);
-			tree_release(a, &by_field);
-			return false;
-		}
-	}
-	tree_release(a, &times->scores);
-	times->scores = by_time;
-	times->items = by_field;
-	return true;
+		     tree_find_near(&times->items, field.hash, field.name, at);
+	return found ? time_at(at) : FIELD_FOREVER;
 }
 
 /* ---- both ---- */
@@ -147,13 +109,10 @@ time_index_admit_twin(struct allocator *a, struct collection *c, uint32_t hash)
 	struct tree_cursor at, twin;
 	if (!find_anonymous(times, hash, &at))
 		return true;
-	if (!grow(a, times))
-		return false;
-	find_anonymous(times, hash, &at);
 	tree_find(&c->items, hash, NO_NAME, &twin);
 	struct field_id field = {hash, tree_item(&twin).name};
 	if (!tree_own(a, &times->items, &at) ||
-	    !add_by_field(a, &times->items, field, true, time_at(times, &at)))
+	    !add_by_field(a, &times->items, field, true, time_at(&at)))
 		return false;
 	if (find_anonymous(times, hash, &at))
 		remove_owned(a, &times->items, &at);
@@ -172,10 +131,9 @@ add_time(struct allocator *a, struct collection *times, struct field_id field, b
 	 uint64_t at_ms)
 {
 	struct tree_cursor at;
-	if (((is_twin || times->scores.count >= LINEAR_MAX) && !grow(a, times)) ||
-	    !add_by_time(a, &times->scores, field.hash, at_ms, &at))
+	if (!add_by_time(a, &times->scores, field.hash, at_ms, &at))
 		return false;
-	if (!has_tree_by_field(times) || add_by_field(a, &times->items, field, is_twin, at_ms))
+	if (add_by_field(a, &times->items, field, is_twin, at_ms))
 		return true;
 	remove_owned(a, &times->scores, &at);
 	return false;
@@ -187,7 +145,7 @@ own_both(struct allocator *a, struct collection *times, uint32_t hash, uint64_t 
 	 struct tree_cursor *at, struct tree_cursor *by_time)
 {
 	return own_by_time(a, &times->scores, hash, at_ms, by_time) &&
-	       (!has_tree_by_field(times) || tree_own(a, &times->items, at));
+	       tree_own(a, &times->items, at);
 }
 
 bool
@@ -207,9 +165,8 @@ time_index_set(struct allocator *a, struct collection *times, struct field_id fi
 	store_le64(value, at_ms);
 	bool done = own_by_time(a, &times->scores, field.hash, before_ms, &by_time) &&
 		    tree_remove(a, &times->scores, &by_time) &&
-		    (!has_tree_by_field(times) ||
-		     tree_set_value(a, &times->items, &at,
-				    (struct span){value, tree_item(&at).value.len}));
+		    tree_set_value(a, &times->items, &at,
+				   (struct span){value, tree_item(&at).value.len});
 	ASSERT(done);
 	return true;
 }
@@ -233,8 +190,7 @@ time_index_remove(struct allocator *a, struct collection *c, struct field_id fie
 	if (!own_both(a, times, field.hash, at_ms, &at, &by_time))
 		return false;
 	remove_owned(a, &times->scores, &by_time);
-	if (has_tree_by_field(times))
-		remove_owned(a, &times->items, &at);
+	remove_owned(a, &times->items, &at);
 	return true;
 }
 
@@ -247,8 +203,6 @@ time_index_field(const struct collection *c, const struct tree_cursor *by_time,
 	const uint32_t hash = hash_of(&timed);
 	uint32_t nth = 0;
 	tree_find(&c->items, hash, NO_NAME, field);
-	if (!has_tree_by_field(c->times))
-		return;
 	for (; tree_prev(&at); nth++) {
 		struct item before = tree_item(&at);
 		if (before.key != timed.key || hash_of(&before) != hash)

@@ -1,14 +1,12 @@
-/* app/db/store/time_index.h - the expire times of a hash's fields, stored without their names.
+/* app/db/store/time_index.h - the expire times of a large hash's fields, without their names.
  *
  *     times->scores   by time    key: the time   name: the hash of the field's name
  *     times->items    by field   key: that hash  value: the time
  *
  * The hash finds the field in the hash's own tree. Fields whose names have the same hash are
- * *twins*. A twin's item by field has its name too; other items by field are *anonymous*. The tree
- * by field exists only once there have been many times, or a time of a twin. Until then the tree by
- * time is searched linearly.
+ * *twins*. A twin's item by field has its name too; other items by field are *anonymous*.
  *
- * If there is no memory, the times have not changed. c is a timed hash, and times its index.
+ * If there is no memory, the times have not changed. c is a hash, and times its index.
  */
 #pragma once
 #include "app/db/store/collection.h"

@@ -703,21 +703,36 @@ tree_set_value(struct allocator *a, struct tree *t, struct tree_cursor *c, struc
 	return exchange(a, t, c, &item);
 }
 
+/* Removes the item before it inserts its successor at index, so that the leaf need not grow. */
+static bool
+move_in_leaf(struct allocator *a, const struct tree_cursor *c, unsigned index, struct item item)
+{
+	struct tree_node *leaf = c->at[0].node;
+	if (!tree_ref_texts(a, leaf->shape, &item))
+		return false;
+	cut_leaf(a, leaf, c->at[0].index, c->skip, 1);
+	index -= index > c->at[0].index;
+	leaf_insert(leaf, index, leaf_skip(leaf, index), &item);
+	count_above(c, 0);
+	return true;
+}
+
 /* An insertion into another leaf that is not split leaves the nodes of the cursor's path in place.
  * Else the old item is found again by its rank. */
 bool
-tree_set_key(struct allocator *a, struct tree *t, struct tree_cursor *c, uint64_t key,
-	     struct span name)
+tree_set_key(struct allocator *a, struct tree *t, struct tree_cursor *c, const struct item *item)
 {
-	struct item old = tree_item(c),
-		    item = {.key = key, .name = name, .name_blob = old.name_blob};
 	struct tree_cursor to;
-	bool there = tree_find(t, key, name, &to);
+	bool there = tree_find(t, item->key, item->name, &to);
 	ASSERT(!there);
-	bool stays = to.at[0].node != c->at[0].node &&
-		     leaf_packed_size(to.at[0].node) + leaf_item_size(t->shape, &item) <= LEAF_MAX;
-	uint64_t rank = stays ? 0 : tree_rank(c) + (key < old.key);
-	if (!tree_insert(a, t, &to, &item))
+	const struct tree_node *leaf = c->at[0].node;
+	size_t size = leaf_item_size(t->shape, item);
+	if (to.at[0].node == leaf && !t->shape.scattered &&
+	    size <= leaf_free(leaf) + leaf->place_size + leaf_own_size(leaf, c->at[0].index))
+		return move_in_leaf(a, c, to.at[0].index, *item);
+	bool stays = to.at[0].node != leaf && leaf_packed_size(to.at[0].node) + size <= LEAF_MAX;
+	uint64_t rank = stays ? 0 : tree_rank(c) + (item->key < leaf_key(leaf, c->at[0].index));
+	if (!tree_insert(a, t, &to, item))
 		return false;
 	if (!stays)
 		tree_seek(t, rank, c);

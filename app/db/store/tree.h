@@ -138,10 +138,11 @@ bool tree_remove(struct allocator *a, struct tree *t, struct tree_cursor *c);
 /* Does the same for a run (tree_run()). */
 bool tree_remove_run(struct allocator *a, struct tree *t, struct tree_cursor *c, unsigned count,
 		     bool backwards);
-/* Gives the item another key, in a tree without values. name is a copy of its name. The path must
- * be unshared (tree_own()), and the cursor is invalid afterwards. Returns false without memory. */
-bool tree_set_key(struct allocator *a, struct tree *t, struct tree_cursor *c, uint64_t key,
-		  struct span name);
+/* Replaces the item by one with the same name and another key, whose texts are as for
+ * tree_insert(). The path must be unshared (tree_own()), and the cursor is invalid afterwards.
+ * Returns false without memory. */
+bool tree_set_key(struct allocator *a, struct tree *t, struct tree_cursor *c,
+		  const struct item *item);
 /* Removes count items from this rank on, in a time that does not depend on their number. The caller
  * must first take a tree_ref(); releasing that frees the removed items. Returns false if there is
  * no memory. */

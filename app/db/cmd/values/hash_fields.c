@@ -254,10 +254,9 @@ hash_feed_all_times(struct server *server, const struct entry *e)
 	if (!server->feed.on || !hash_has_times(c))
 		return;
 	field_times_begin(c, &at);
-	while (!tree_at_end(&at)) {
+	while (field_times_at(&at) != FIELD_FOREVER) {
 		struct times_feed t = {server, entry_key(e), field_times_at(&at)};
-		for (first = at; !tree_at_end(&at) && field_times_at(&at) == t.at_ms;
-		     tree_next(&at))
+		for (first = at; field_times_at(&at) == t.at_ms; tree_next(&at))
 			t.left++;
 		for (; t.left > 0; tree_next(&first))
 			add_timed_field(&t, field_times_name(c, &first));

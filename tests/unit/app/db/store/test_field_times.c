@@ -12,7 +12,7 @@
 
 #define NAMES     700u
 #define STEPS     30000u
-#define TEXT_MAX  120u
+#define TEXT_MAX  320u
 #define CALLS_MAX 6u
 #define NOW_MS    1000u
 #define TWINS     24u     /* names: pairs that have the same hash */
@@ -33,6 +33,7 @@ struct fixture {
 	struct collection *c, *held;
 	struct fact facts[NAMES], then[NAMES];
 	uint64_t refused;
+	uint32_t names; /* that edit_at_random() uses */
 	bool has_twins;
 	uint32_t twins[TWINS]; /* the numbers in the first names */
 };
@@ -78,8 +79,8 @@ find_twins(void)
 static struct span
 value_of(uint32_t n, char at[TEXT_MAX])
 {
-	return (struct span){(uint8_t *)at,
-			     (size_t)snprintf(at, TEXT_MAX, "%0*u", (int)(n % 70), n)};
+	return (struct span){(uint8_t *)at, (size_t)snprintf(at, TEXT_MAX, "%0*u",
+							     n % 97 == 0 ? 300 : (int)(n % 70), n)};
 }
 
 /* The ranks of the live fields are distinct, and none is that of an expired one. */
@@ -107,7 +108,7 @@ check_walk(struct collection *c)
 	struct tree_cursor at, field;
 	if (!hash_has_times(c))
 		return;
-	for (field_times_begin(c, &at); !tree_at_end(&at); tree_next(&at)) {
+	for (field_times_begin(c, &at); field_times_at(&at) != FIELD_FOREVER; tree_next(&at)) {
 		struct span name = field_times_name(c, &at);
 		ck_assert(collection_find(&rules, c, name, &field) && !seen[tree_rank(&field)]);
 		ck_assert_uint_eq(field_time(&rules, c, name), field_times_at(&at));
@@ -221,6 +222,7 @@ begin(void)
 	memset(&f, 0, sizeof(f));
 	limited_init(&f.memory);
 	prng_seed(&f.prng, 9);
+	f.names = NAMES;
 	f.c = collection_create(&f.memory.table, VALUE_HASH);
 }
 
@@ -235,7 +237,7 @@ static void
 edit_at_random(void)
 {
 	for (unsigned i = 0; i < STEPS; i++) {
-		uint32_t n = (uint32_t)prng_below(&f.prng, i < STEPS / 4 ? 25 : NAMES);
+		uint32_t n = (uint32_t)prng_below(&f.prng, i < STEPS / 4 ? 25 : f.names);
 		uint64_t what = prng_below(&f.prng, 100), puts = i / (STEPS / 6) % 2 ? 25 : 55;
 		f.memory.refuse_in =
 			prng_below(&f.prng, 4) == 0 ? 1 + prng_below(&f.prng, CALLS_MAX) : 0;
@@ -271,6 +273,42 @@ START_TEST(fields_whose_names_have_the_same_hash_keep_their_own_times)
 	begin();
 	find_twins();
 	edit_at_random();
+	end();
+}
+END_TEST
+
+/* Some values are blobs, and the fields take several leaves. */
+START_TEST(a_small_hash_has_the_times_that_a_table_has)
+{
+	const struct collection_rules usual = rules;
+	rules.hash_entries_max = SMALL_MAX;
+	rules.hash_value_max = TEXT_MAX;
+	begin();
+	f.names = SMALL_MAX;
+	edit_at_random();
+	ck_assert(f.c->timed && !collection_has_index(f.c) && f.c->items.root->level > 0);
+	for (uint32_t n = 0; n < NAMES; n++)
+		put(n);
+	ck_assert(collection_has_index(f.c));
+	compare(f.c, f.facts, NOW_MS);
+	end();
+	rules = usual;
+}
+END_TEST
+
+/* Redis's listpack takes 10 bytes for a time. */
+START_TEST(a_time_takes_six_bytes_in_a_small_hash)
+{
+	char at[TEXT_MAX];
+	begin();
+	for (uint32_t n = 0; n < 8; n++)
+		field_put(&f.memory.table, &rules, &f.c, name_of(n, at), SPAN("v"), FIELD_FOREVER);
+	size_t without = f.memory.table.used;
+	for (uint32_t n = 0; n < 8; n++)
+		ck_assert(
+			field_set_time(&f.memory.table, &rules, &f.c, name_of(n, at), NOW_MS + n));
+
+	ck_assert_uint_eq(f.memory.table.used - without, 8 * 6);
 	end();
 }
 END_TEST
@@ -329,6 +367,8 @@ START_TEST(times_are_kept_to_the_millisecond_however_late)
 	static const uint64_t rows[][2] = {{0, 1},
 					   {1, 1},
 					   {1766395200123, 1766395200123},
+					   {(UINT64_C(1) << 48) - 2, (UINT64_C(1) << 48) - 2},
+					   {(UINT64_C(1) << 48) - 1, (UINT64_C(1) << 48) - 1},
 					   {(UINT64_C(1) << 53) + 1, (UINT64_C(1) << 53) + 1},
 					   {FIELD_TIME_MAX, FIELD_TIME_MAX},
 					   {(UINT64_C(1) << 63) + 5, FIELD_TIME_MAX}};
@@ -350,7 +390,8 @@ main(void)
 {
 	return RUN_CASES("field_times", fields_have_the_times_that_a_table_has,
 			 fields_whose_names_have_the_same_hash_keep_their_own_times,
-			 what_is_over_is_left_out_and_stays,
+			 a_small_hash_has_the_times_that_a_table_has,
+			 a_time_takes_six_bytes_in_a_small_hash, what_is_over_is_left_out_and_stays,
 			 a_hash_without_times_has_no_memory_for_them,
 			 times_are_kept_to_the_millisecond_however_late);
 }

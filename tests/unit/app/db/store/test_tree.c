@@ -614,6 +614,26 @@ START_TEST(a_tree_takes_the_most_items_and_no_more)
 }
 END_TEST
 
+START_TEST(names_compare_as_with_memcmp)
+{
+	struct prng prng;
+	prng_seed(&prng, 105);
+	for (unsigned round = 0; round < 100000; round++) {
+		uint8_t x[40], y[sizeof(x)];
+		for (size_t i = 0; i < sizeof(x); i++)
+			x[i] = y[i] = (uint8_t)prng_next(&prng);
+		for (uint64_t n = prng_below(&prng, 4); n > 0; n--)
+			y[prng_below(&prng, sizeof(y))] = (uint8_t)prng_next(&prng);
+		struct span a = {x, prng_below(&prng, sizeof(x))};
+		struct span b = {y, round & 1 ? a.len : prng_below(&prng, sizeof(y))};
+		int want = memcmp(x, y, a.len < b.len ? a.len : b.len), order = name_compare(a, b);
+		want = want != 0 ? want : (int)a.len - (int)b.len;
+		if ((order < 0) != (want < 0) || (order > 0) != (want > 0))
+			ck_abort_msg("round %u: %d, not %d", round, order, want);
+	}
+}
+END_TEST
+
 int
 main(void)
 {
@@ -626,5 +646,5 @@ main(void)
 			 numbers_are_in_order_though_their_texts_are_not,
 			 a_blob_that_an_item_brings_is_shared,
 			 a_tree_grows_to_the_most_levels_and_no_further,
-			 a_tree_takes_the_most_items_and_no_more);
+			 a_tree_takes_the_most_items_and_no_more, names_compare_as_with_memcmp);
 }
