@@ -14,7 +14,9 @@
 #define MANY_ENTRIES  16384u /* fewer are counted node by node */
 #define SEQ_SIZE      8u
 
-static const struct shape nodes = {.key_size = 8, .has_value = 1};
+/* Nodes that begin in the same millisecond are told apart by their names. Without offsets, each
+ * step of that search would add up the lengths before it. */
+static const struct shape nodes = {.key_size = 8, .has_value = 1, .scattered = 1};
 static const struct collection_rules largest_nodes = {.stream_node_bytes = STREAM_BYTES_MAX};
 
 /* ---- life ---- */

@@ -571,6 +571,21 @@ pending_find(const struct stream_value *s, const struct stream_group *g, struct 
 	return true;
 }
 
+bool
+pending_find_from(const struct stream_value *s, const struct stream_group *g, struct stream_id from,
+		  struct stream_pending *p)
+{
+	struct tree_cursor at;
+	find_id(&s->pending, g->number, from, &at);
+	if (tree_at_end(&at))
+		return false;
+	struct item item = tree_item(&at);
+	if (item.key >> 32 != g->number)
+		return false;
+	*p = pending_of(&item);
+	return true;
+}
+
 static bool
 insert_owned(struct allocator *a, struct stream_value *s, uint32_t consumer, struct stream_id id)
 {
@@ -621,9 +636,9 @@ pending_put(struct allocator *a, struct stream_value *s, const struct stream_gro
 		return false;
 	if (owner != p->consumer) {
 		find_id(&s->owned, owner, p->id, &old);
-		if (!tree_own(a, &s->owned, &old) || !insert_owned(a, s, p->consumer, p->id))
+		struct item owned = {.key = id_key(p->consumer, p->id), .name = item.name};
+		if (!tree_own(a, &s->owned, &old) || !tree_set_key(a, &s->owned, &old, &owned))
 			return false;
-		drop_owned(a, s, owner, p->id);
 		s->released += pending_is_released(g, p);
 		s->released -= owner == g->number;
 	}
@@ -679,7 +694,8 @@ pending_remove(struct allocator *a, struct stream_value *s, const struct stream_
 	find_id(&s->owned, owner, id, &owned);
 	if (!tree_own(a, &s->owned, &owned) || !tree_remove(a, &s->pending, &at))
 		return PUT_FULL;
-	drop_owned(a, s, owner, id);
+	bool removed = tree_remove(a, &s->owned, &owned);
+	ASSERT(removed);
 	s->released -= owner == g->number;
 	update_index(a, s, g->number, &before, NULL);
 	return PUT_OLD;

@@ -102,6 +102,9 @@ struct stream_consumer consumer_of(const struct item *item); /* item: of s->cons
 /* False: the entry is not pending in this group, and *p has not changed. */
 bool pending_find(const struct stream_value *s, const struct stream_group *g, struct stream_id id,
 		  struct stream_pending *p);
+/* Does the same for the first pending entry whose ID is not below from. */
+bool pending_find_from(const struct stream_value *s, const struct stream_group *g,
+		       struct stream_id from, struct stream_pending *p);
 /* Makes an entry pending, or changes its consumer, time and deliveries. False: no memory. */
 bool pending_put(struct allocator *a, struct stream_value *s, const struct stream_group *g,
 		 const struct stream_pending *p);

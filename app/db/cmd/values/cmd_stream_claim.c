@@ -327,18 +327,6 @@ take_count(struct call *call, struct claim *c, int64_t *count, struct resp_write
 	return true;
 }
 
-/* Finds the first pending entry at or above an ID. */
-static bool
-pending_from(const struct claim *c, struct stream_id from, struct stream_pending *p)
-{
-	struct stream_range r = group_pending_from(c->s, &c->at.group, from);
-	struct item item;
-	if (!stream_range_next(&r, &item))
-		return false;
-	*p = pending_of(&item);
-	return true;
-}
-
 /* Drops a pending entry that was deleted, and lists it for the reply. False: no memory. */
 static bool
 list_gone(struct claim *c, const struct stream_pending *p)
@@ -359,7 +347,7 @@ claim_from(struct claim *c, struct stream_id from, int64_t count)
 	struct stream_pending p;
 	for (int64_t attempts = count * ATTEMPTS_FACTOR; attempts > 0 && count > 0 && !c->full;
 	     attempts--) {
-		if (!pending_from(c, from, &p))
+		if (!pending_find_from(c->s, &c->at.group, from, &p))
 			return none;
 		from = p.id;
 		if (!stream_seek(c->s, p.id, &c->walk)) {
@@ -372,7 +360,7 @@ claim_from(struct claim *c, struct stream_id from, int64_t count)
 		if (!c->full && !stream_id_next(&from))
 			return none;
 	}
-	return pending_from(c, from, &p) ? p.id : none;
+	return pending_find_from(c->s, &c->at.group, from, &p) ? p.id : none;
 }
 
 static void

@@ -46,6 +46,9 @@ feed_claim(struct server *server, const struct group_place *g, const struct stre
 {
 	char id[STREAM_ID_TEXT_MAX], last[STREAM_ID_TEXT_MAX];
 	char time[NUMBER_SIZE_MAX], deliveries[NUMBER_SIZE_MAX];
+	server->feed.by_handler = true;
+	if (!server->feed.on)
+		return;
 	const struct span argv[] = {
 		SPAN("XCLAIM"),
 		g->key,
