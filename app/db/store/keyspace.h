@@ -134,10 +134,11 @@ void keyspace_key(const struct keyspace *ks, struct span name, struct key *out);
 /* Does the same for a name whose slot is known. */
 void keyspace_key_in(const struct keyspace *ks, struct span name, uint16_t slot, struct key *out);
 /* These prefetch keys: first the table of each, then the rest for a group of up to KEY_GROUP_MAX.
- * They are only hints, and need no lock. Bit i of writes says that keys[i] will be written. */
+ * They are only hints, and need no lock. Bit i of writes says that keys[i] will be written. The
+ * result is how many keys have a collection of TREE_UNCACHED_MIN items; always 0 with locks. */
 void keyspace_prefetch_table(struct keyspace *ks, uint16_t slot);
-void keyspace_prefetch(struct keyspace *ks, const struct key *const *keys, size_t count,
-		       uint32_t writes);
+size_t keyspace_prefetch(struct keyspace *ks, const struct key *const *keys, size_t count,
+			 uint32_t writes);
 /* Prefetches one key's bucket, between those two steps. */
 void keyspace_prefetch_bucket(const struct keyspace *ks, const struct key *key);
 

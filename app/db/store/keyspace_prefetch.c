@@ -180,12 +180,14 @@ prefetch_root(const struct tree_node *root)
 }
 
 /* Prefetches the headers of collections, and then their roots. No version tells whether another
- * lcore has freed a header, so with several lcores it is not read. Returns false for none. */
-static ALWAYS_INLINE UNLOCKED bool
-prefetch_collections(const struct entry *const *entries, size_t count, bool shared)
+ * lcore has freed a header, so with several lcores it is not read. Returns how many are
+ * known to be large. */
+static ALWAYS_INLINE UNLOCKED size_t
+prefetch_collections(struct keyspace *ks, const struct entry *const *entries, size_t count,
+		     bool shared)
 {
 	const struct collection *collections[KEY_GROUP_MAX];
-	size_t found = 0;
+	size_t found = 0, large = 0;
 	for (size_t i = 0; i < count; i++) {
 		collections[found] = collection_in(entries[i], shared);
 		if (collections[found] != NULL)
@@ -195,11 +197,14 @@ prefetch_collections(const struct entry *const *entries, size_t count, bool shar
 		prefetch_root(collections[i]->items.root);
 		if (collections[i]->type == VALUE_ZSET)
 			prefetch_root(collections[i]->scores.root);
+		large += collections[i]->items.count >= TREE_UNCACHED_MIN;
 	}
-	return found > 0;
+	if (found > 0)
+		ks->collection_groups = COLLECTION_GROUPS;
+	return large;
 }
 
-static ALWAYS_INLINE UNLOCKED void
+static ALWAYS_INLINE UNLOCKED size_t
 prefetch_group(struct keyspace *ks, const struct key *const *keys, size_t count, uint32_t writes,
 	       bool shared)
 {
@@ -222,10 +227,9 @@ prefetch_group(struct keyspace *ks, const struct key *const *keys, size_t count,
 	for (size_t i = 0; i < found && ks->long_entries; i++)
 		prefetch_value(entries[i]);
 	if (ks->collection_groups == 0)
-		return;
+		return 0;
 	ks->collection_groups--;
-	if (prefetch_collections(entries, found, shared))
-		ks->collection_groups = COLLECTION_GROUPS;
+	return prefetch_collections(ks, entries, found, shared);
 }
 
 /* A write that adds a key with a TTL updates four arrays, each with a place for every slot. */
@@ -242,7 +246,7 @@ prefetch_slot_figures(const struct keyspace *ks, const struct key *const *keys, 
 	}
 }
 
-UNLOCKED void
+UNLOCKED size_t
 keyspace_prefetch(struct keyspace *ks, const struct key *const *keys, size_t count, uint32_t writes)
 {
 	/* If entries are short strings, reading their headers would only stall. */
@@ -251,12 +255,11 @@ keyspace_prefetch(struct keyspace *ks, const struct key *const *keys, size_t cou
 			keyspace_used(ks) > keyspace_count(ks) * (2 * CACHE_LINE + TABLE_SHARE);
 		ks->collection_groups |= 1;
 	}
-	if (ks->needs_locks)
-		prefetch_group(ks, keys, count, writes, true);
-	else
-		prefetch_group(ks, keys, count, 0, false);
+	size_t large = ks->needs_locks ? prefetch_group(ks, keys, count, writes, true)
+				       : prefetch_group(ks, keys, count, 0, false);
 	if (writes != 0 && ks->figures->sums.expires != 0)
 		prefetch_slot_figures(ks, keys, count, writes);
+	return large;
 }
 
 /* ---- for a snapshot, and for active expiry ---- */

@@ -5,8 +5,6 @@
 #include "proto/base/compiler.h"
 #include "proto/base/prefetch.h"
 
-#define UNCACHED_MIN 16384u /* items of a tree whose leaves are seldom in a near cache */
-
 /* Returns how many more text bytes lie before the next item than before this one. */
 static unsigned
 skip_over(const struct tree_node *leaf, unsigned index)
@@ -286,7 +284,7 @@ tree_find(const struct tree *t, uint64_t key, struct span name, struct tree_curs
 		for (; n->level > 0; n = children(n)[c->at[n->level].index].node) {
 			c->at[n->level].node = n;
 			c->at[n->level].index = choose_child(n, key, name);
-			if (n->level == 1 && t->count >= UNCACHED_MIN)
+			if (n->level == 1 && t->count >= TREE_UNCACHED_MIN)
 				prefetch_leaf(t, &children(n)[c->at[1].index], key);
 		}
 		stand_at(c, n, leaf_search(n, key, name, &found));

@@ -618,7 +618,7 @@ cmd_sintercard(struct server *server, struct call *call, struct resp_writer *w)
 /* clang-format off */
 static const struct command rows[] = {
 	{"sadd", cmd_sadd, -3, WRITE | DENYOOM | FAST, SCOPE_SLOT, KEY(RW | INSERT), FEED(SAME),
-	 EVENT(NAMED, SET, "sadd"), SYNTAX("key member..."),
+	 EVENT(NAMED, SET, "sadd"), SYNTAX("key member..."), MEMBER(2),
 	 ABOUT("1.0.0", "set", "@write @set @fast", "Adds members to a set")},
 	{"scard", cmd_scard, 2, READONLY | FAST, SCOPE_SLOT, KEY(RO), SYNTAX("key"),
 	 ABOUT("1.0.0", "set", "@read @set @fast", "Counts the members of a set")},
@@ -641,6 +641,7 @@ static const struct command rows[] = {
 	 SYNTAX("destination/key key..."),
 	 ABOUT("1.0.0", "set", "@write @set @slow", "Intersects sets and stores the result")},
 	{"sismember", cmd_sismember, 3, READONLY | FAST, SCOPE_SLOT, KEY(RO), SYNTAX("key member"),
+	 MEMBER(2),
 	 ABOUT("1.0.0", "set", "@read @set @fast", "Checks whether a set has a member")},
 	{"smembers", cmd_smembers, 2, READONLY, SCOPE_SLOT, KEY(RO | ACCESS),
 	 .tips = "nondeterministic_output_order", SYNTAX("key"),
@@ -660,7 +661,7 @@ static const struct command rows[] = {
 	{"srandmember", cmd_srandmember, -2, READONLY, SCOPE_SLOT, KEY(RO | ACCESS),
 	 .tips = "nondeterministic_output", SYNTAX("key [count/integer]"),
 	 ABOUT("1.0.0", "set", "@read @set @slow", "Returns random members of a set")},
-	{"srem", cmd_srem, -3, WRITE | FAST, SCOPE_SLOT, KEY(RW | DELETE), FEED(SAME),
+	{"srem", cmd_srem, -3, WRITE | FAST, SCOPE_SLOT, KEY(RW | DELETE), FEED(SAME), MEMBER(2),
 	 EVENT(NAMED, SET, "srem"), SYNTAX("key member..."),
 	 ABOUT("1.0.0", "set", "@write @set @fast", "Removes members of a set")},
 	{"sscan", cmd_sscan, -3, READONLY, SCOPE_SLOT, KEY(RO | ACCESS),

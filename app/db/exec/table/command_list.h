@@ -85,6 +85,7 @@
 #define CONTAINER(rows, more) \
 	.traits = TRAIT_CONTAINER | (more), .subcommands = (rows), \
 	.subcommand_count = sizeof(rows) / sizeof((rows)[0])
+#define MEMBER(at)            .member_at = (at)
 #define FEED(what)            .effect = EFFECT_##what
 #define EVENTS(form)          .event_form = EVENT_##form
 #define EVENT(form, class, name) \

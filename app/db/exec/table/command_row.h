@@ -167,6 +167,7 @@ struct command {
 	/* These locate the keys if their places are fixed. first_key 0 means that they are not, or
 	 * that there are none. */
 	int8_t first_key, last_key, key_step;
+	uint8_t member_at; /* the argument that names its first member, for prefetching; or 0 */
 	uint32_t traits;
 	uint32_t event_class; /* enum notify_class */
 	const char *event;

@@ -8,6 +8,7 @@
 #include "app/db/exec/clients/transaction.h"
 #include "app/db/exec/server_internal.h"
 #include "app/db/exec/table/subcommand.h"
+#include "app/db/store/lookahead.h"
 #include "app/db/store/slot_table.h"
 #include "proto/base/compiler.h"
 #include "proto/base/crc16.h"
@@ -302,6 +303,42 @@ server_prefetch_keys(struct server *server, const struct key *const *keys, size_
 	keyspace_prefetch(server->keys, keys, count, 0);
 }
 
+/* Calls with more members have a lookahead of their own. */
+static bool
+names_one_member(const struct call *call)
+{
+	return call->key.at != NULL && call->command->member_at != 0 &&
+	       call->argc - call->command->member_at - 1 < LOOKAHEAD_MIN;
+}
+
+/* Prefetches together the members that several calls name in the same large collection. */
+static NOINLINE void
+prefetch_members(struct server *server, const struct call *calls, size_t count)
+{
+	_Static_assert(KEY_GROUP_MAX <= TREE_GROUP_MAX, "one lookahead takes them all");
+	uint32_t left = 0;
+	for (size_t i = 0; i < count; i++)
+		left |= (uint32_t)names_one_member(&calls[i]) << i;
+	while (left != 0) {
+		const struct key *key = &calls[__builtin_ctz(left)].key;
+		struct span names[KEY_GROUP_MAX];
+		struct lookahead ahead;
+		lookahead_begin(&ahead, names, 1, 0, false);
+		for (size_t i = 0; i < count; i++) {
+			if ((left >> i & 1) == 0 || calls[i].key.hash != key->hash)
+				continue;
+			left &= ~(UINT32_C(1) << i);
+			names[ahead.count++] = calls[i].argv[calls[i].command->member_at];
+		}
+		if (ahead.count < LOOKAHEAD_MIN)
+			continue;
+		const struct entry *e = keyspace_find_hash(server->keys, key->slot, key->hash);
+		const struct collection *c = e != NULL ? entry_collection(e) : NULL;
+		if (c != NULL && c->items.count >= TREE_UNCACHED_MIN)
+			lookahead_prefetch(&ahead, &server->rules, c, 0);
+	}
+}
+
 void
 call_prefetch(struct server *server, const struct call *calls, size_t count)
 {
@@ -318,5 +355,6 @@ call_prefetch(struct server *server, const struct call *calls, size_t count)
 		writes |= (uint32_t)((calls[i].command->flags & COMMAND_WRITE) != 0) << n;
 		keys[n++] = &calls[i].key;
 	}
-	keyspace_prefetch(server->keys, keys, n, writes);
+	if (keyspace_prefetch(server->keys, keys, n, writes) >= LOOKAHEAD_MIN)
+		prefetch_members(server, calls, count);
 }
