@@ -56,6 +56,30 @@ def sets_and_hashes(draw):
     yield from (("SINTER", *"abc"), ("SDIFF", *"abc"), ("SMEMBERS", "numbers:a"), ("HKEYS", "hash"))
 
 
+def fields_with_times(draw):
+    """The hash grows beyond the small form. Times of 2^48 ms and more do not fit in that."""
+    for key, latest in (("grows", 1 << 45), ("late", 1 << 45), ("late", 1 << 49)):
+        for count in range(10, 900 if key == "grows" else 40, 10):
+            fields = [f"field:{draw.randrange(count)}" for _ in range(12)]
+            yield "HSET", key, *(word for field in fields for word in (field, "v" * draw.randrange(30)))
+            yield "HPEXPIREAT", key, latest + draw.randrange(5), "FIELDS", 8, *fields[:8]
+            yield "HPERSIST", key, "FIELDS", 1, fields[0]
+            yield "HDEL", key, fields[1]
+            yield "HPEXPIRETIME", key, "FIELDS", 20, *(f"field:{draw.randrange(count)}" for _ in range(20))
+            yield "HMGET", key, *fields
+        yield "HKEYS", key
+
+
+def single_members(draw):
+    for first in range(0, 20000, 1000):
+        yield "SADD", "set", *(f"m{n}" for n in range(first, first + 1000))
+        yield "ZADD", "z", *(word for n in range(first, first + 1000) for word in (n, f"m{n}"))
+    for _ in range(1000):
+        member = f"m{draw.randrange(30000)}"
+        yield draw.choice((("SISMEMBER", "set", member), ("SADD", "set", member), ("SREM", "set", member),
+                           ("ZINCRBY", "z", 1, member), ("ZRANK", "z", member), ("ZREM", "z", member)))
+
+
 def sorted_sets(draw):
     for _ in range(200):
         first = draw.randrange(2500)
@@ -112,6 +136,10 @@ def strings(draw):
     for operation in ("AND", "OR", "XOR") * 8:
         yield "BITOP", operation, "out", *(f"bits:{n}" for n in draw.sample(range(21), draw.choice((1, 2, 3, 18, 20))))
         yield "GET", "out"
+    for count in range(40):
+        yield "BITFIELD", "bits:0", *(word for _ in range(count) for word in draw.choice((
+            ("GET", "i61", draw.randrange(200)), ("INCRBY", "u5", draw.randrange(200), 19),
+            ("OVERFLOW", draw.choice(("SAT", "WRAP", "FAIL"))), ("SET", "i9", draw.randrange(200), 300))))
 
 
 def lua(draw):
@@ -120,6 +148,9 @@ def lua(draw):
         yield ("EVAL", "local n = tonumber(ARGV[1]) return {tostring(n), tostring(ARGV[1] / 7), "
                "cjson.encode(cjson.decode(ARGV[2]))}", 0, score(draw),
                json.dumps([score(draw), text, text * draw.randrange(50)], ensure_ascii=draw.random() < 0.5))
+        yield ("EVAL", "local words = {} for word in ARGV[1]:gmatch(ARGV[2]) do words[#words + 1] = "
+               "word:upper() .. word:lower() end return words", 0, text.title(),
+               draw.choice(("%a+", "%S+", "([^/ ]+)", "[a-e%c]+", "%a*")))
 
 
 @pytest.fixture
@@ -131,7 +162,8 @@ def wires(tmp_path):
         yield Wire((NODE_IP, PORT)), theirs
 
 
-@pytest.mark.parametrize("family", [lists, sets_and_hashes, sorted_sets, streams, sorts_and_places, strings, lua])
+@pytest.mark.parametrize("family", [lists, sets_and_hashes, fields_with_times, single_members, sorted_sets, streams,
+                                    sorts_and_places, strings, lua])
 def test_large_values_give_the_replies_of_stock(wires, family):
     calls = list(family(random.Random(105)))
     for first in range(0, len(calls), 50):
