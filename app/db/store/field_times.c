@@ -347,6 +347,19 @@ put_unindexed(struct allocator *a, const struct collection_rules *rules, struct 
 	return result;
 }
 
+/* Unlike put_unindexed(), this copies no value, which may be long. */
+static bool
+set_first_time(struct allocator *a, const struct collection_rules *rules, struct collection **large,
+	       struct span name, uint64_t at_ms)
+{
+	struct collection *timed = timed_copy(a, rules, *large, false);
+	if (timed == NULL)
+		return false;
+	bool set = set_time(a, timed, field_named(rules, timed, name), at_ms);
+	replace(a, large, timed, set);
+	return set;
+}
+
 bool
 field_set_time(struct allocator *a, const struct collection_rules *rules, struct collection **c,
 	       struct span name, uint64_t at_ms)
@@ -357,6 +370,8 @@ field_set_time(struct allocator *a, const struct collection_rules *rules, struct
 		return set_time(a, *c, field_named(rules, *c, name), at_ms);
 	if (!(*c)->timed && at_ms == FIELD_FOREVER)
 		return true;
+	if (shape_is_by_hash((*c)->items.shape))
+		return set_first_time(a, rules, c, name, at_ms);
 	bool there = collection_find(rules, *c, name, &at);
 	ASSERT(there);
 	struct item field = tree_item(&at);
