@@ -234,7 +234,7 @@ end(void)
 }
 
 static void
-edit_at_random(void)
+edit_at_random(uint64_t refusals_min)
 {
 	for (unsigned i = 0; i < STEPS; i++) {
 		uint32_t n = (uint32_t)prng_below(&f.prng, i < STEPS / 4 ? 25 : f.names);
@@ -254,7 +254,7 @@ edit_at_random(void)
 			compare(f.c, f.facts, NOW_MS);
 	}
 	compare(f.c, f.facts, NOW_MS);
-	ck_assert_uint_gt(f.refused, 100);
+	ck_assert_uint_gt(f.refused, refusals_min);
 	if (f.held != NULL)
 		ref_or_unref();
 	ck_assert_uint_eq(collection_memory(&f.memory.table, f.c, 0), f.memory.table.used);
@@ -263,7 +263,7 @@ edit_at_random(void)
 START_TEST(fields_have_the_times_that_a_table_has)
 {
 	begin();
-	edit_at_random();
+	edit_at_random(100);
 	end();
 }
 END_TEST
@@ -272,7 +272,7 @@ START_TEST(fields_whose_names_have_the_same_hash_keep_their_own_times)
 {
 	begin();
 	find_twins();
-	edit_at_random();
+	edit_at_random(100);
 	end();
 }
 END_TEST
@@ -285,7 +285,7 @@ START_TEST(a_small_hash_has_the_times_that_a_table_has)
 	rules.hash_value_max = TEXT_MAX;
 	begin();
 	f.names = SMALL_MAX;
-	edit_at_random();
+	edit_at_random(25); /* one tree allocates less often than three */
 	ck_assert(f.c->timed && !collection_has_index(f.c) && f.c->items.root->level > 0);
 	for (uint32_t n = 0; n < NAMES; n++)
 		put(n);
