@@ -25,7 +25,7 @@
 
 #define TREE_LEVELS_MAX   12u
 #define TREE_CHILDREN_MAX 64u
-#define TREE_GROUP_MAX    16u /* items or searches whose cache misses overlap */
+#define TREE_GROUP_MAX    16u    /* items or searches whose cache misses overlap */
 #define TREE_UNCACHED_MIN 16384u /* items of a tree whose leaves are seldom in a near cache */
 #define TREE_COUNT_MAX    ((UINT64_C(1) << 48) - 1)
 

@@ -197,9 +197,9 @@ cmd_bitpos(struct server *server, struct call *call, struct resp_writer *w)
 
 /* ---- BITOP ---- */
 
-#define ADOPTED_MIN  65536u /* such a result is stored without a copy */
-#define ONE_PIECE    4096u  /* bytes that BITOP ONE combines at a time */
-#define FOLDED_MAX   16u    /* sources of BITOP that are combined in one pass */
+#define ADOPTED_MIN 65536u /* such a result is stored without a copy */
+#define ONE_PIECE   4096u  /* bytes that BITOP ONE combines at a time */
+#define FOLDED_MAX  16u    /* sources of BITOP that are combined in one pass */
 
 /* In DIFF, DIFF1 and ANDOR, X is the first source and Y the OR of the others. */
 enum bit_operation {
