@@ -134,7 +134,7 @@ def meet(node: Server, other: Server) -> None:
 
 
 def join(s: Stage) -> Server:
-    other = s.peer(*CLUSTER)
+    other = s.peer(*CLUSTER, "--cluster-allow-replica-migration", "no")  # it may lose its last slot
     meet(s.node, other)
     s.node.call("SET", "{a}", "x" * 64)
     return other
