@@ -16,7 +16,7 @@
 #define VICTIMS_MIN        2u /* a call or a tick may evict so many although the share is spent */
 #define VICTIMS_PER_CLOCK  4u
 #define SHARE_VICTIMS      (SHARE_UNITS / EVICT_UNITS)
-#define STEP_MOVES         64u /* steps of defrag_step() between two looks at the clock */
+#define STEP_MOVES         16u /* steps of defrag_step() between two looks at the clock */
 #define CALL_MOVES_MAX     16384u
 #define MOVES_OWED_MAX     (UINT64_C(1) << 18) /* beyond it small writes wait too */
 #define PASS_SHARE         128u /* a pass ends before writes have brought 1/128 of the memory */
@@ -669,7 +669,10 @@ move_at_leisure(struct server *server)
 	server->memory.waste_since_us = server->now_us;
 	if (server->now_us < server->memory.defrag_at_us)
 		return;
-	move_some(server, false, STEP_MOVES);
+	do {
+		move_some(server, false, STEP_MOVES);
+		turn_spend(server, 1);
+	} while (defrag_is_running(server->keys) && !turn_is_spent(server));
 	unsigned share = has_outgrown_maxmemory(server) ? OUTGROWN_SHARE : LEISURE_SHARE;
 	uint64_t ticks = (server->turn.ticks - started) * share;
 	uint64_t per_us = server->hooks.process.ticks_per_us;

@@ -85,7 +85,15 @@ move_nowhere(struct allocator *a, void *at, size_t size)
 	return at;
 }
 
-/* Lets so much time pass with so many MB of holes, and returns whether a pass is running then. */
+static uint64_t
+slow_ticks(void)
+{
+	static uint64_t ticks;
+	return ticks += 100;
+}
+
+/* Lets so much time pass with so many MB of holes, and returns whether a pass is running then. The
+ * clock is so slow that a tick takes one step. */
 static bool
 defragments_after(struct session_fixture *t, uint64_t ms, size_t waste_mb)
 {
@@ -93,6 +101,9 @@ defragments_after(struct session_fixture *t, uint64_t ms, size_t waste_mb)
 	mapped = keyspace_used(t->server->keys) + (waste_mb << 20);
 	t->server->data->mapped = &mapped;
 	server_set_time(t->server, SESSION_FIXTURE_UNIX_MS, t->server->now_us + 1000 * ms);
+	t->server->hooks.process.ticks = slow_ticks;
+	t->server->hooks.process.ticks_per_us = 1;
+	turn_begin(t->server, slow_ticks());
 	memory_tick(t->server);
 	return defrag_is_running(t->server->keys);
 }
@@ -148,13 +159,6 @@ START_TEST(half_of_the_overdraft_stands_in_for_fragmented_pages)
 }
 END_TEST
 
-static uint64_t
-slow_ticks(void)
-{
-	static uint64_t ticks;
-	return ticks += 100;
-}
-
 START_TEST(a_pass_rests_between_its_steps_unless_holes_exceed_the_free_memory)
 {
 	struct overdraft overdraft = {.size = 64 << 20, .capacity = 1000 << 20};
@@ -163,9 +167,6 @@ START_TEST(a_pass_rests_between_its_steps_unless_holes_exceed_the_free_memory)
 	fill(t, 0, KEYS, "");
 	server->data->move = move_nowhere;
 	server->data->overdraft = &overdraft;
-	server->hooks.process.ticks = slow_ticks;
-	server->hooks.process.ticks_per_us = 1;
-	turn_mark(server, PHASE_OTHER);
 	ck_assert(!defragments_after(t, 1, 0) && defragments_after(t, 3000, 400));
 	uint64_t work = keyspace_counters(server->keys)->work;
 	server->memory.over = server->memory.lazyfree_pending = false;
@@ -179,6 +180,38 @@ START_TEST(a_pass_rests_between_its_steps_unless_holes_exceed_the_free_memory)
 }
 END_TEST
 
+static const struct keyspace *clocked_keys;
+
+static uint64_t
+tick_per_move(void)
+{
+	return keyspace_counters(clocked_keys)->work;
+}
+
+START_TEST(a_pass_moves_as_much_as_fits_into_a_quantum)
+{
+	struct overdraft overdraft = {.size = 64 << 20, .capacity = 1000 << 20};
+	struct session_fixture *t = open_alone("noeviction");
+	struct server *server = t->server;
+	fill(t, 0, KEYS, "");
+	server->data->move = move_nowhere;
+	server->data->overdraft = &overdraft;
+	ck_assert(!defragments_after(t, 1, 0) && defragments_after(t, 3000, 400));
+	clocked_keys = server->keys;
+	server->hooks.process.ticks = tick_per_move;
+	for (uint64_t moves_per_us = 2; moves_per_us <= 32; moves_per_us *= 4) {
+		uint64_t began = tick_per_move(), fitting = moves_per_us * QUANTUM_US;
+		server->hooks.process.ticks_per_us = moves_per_us;
+		server_set_time(server, SESSION_FIXTURE_UNIX_MS, server->memory.defrag_at_us);
+		turn_begin(server, began);
+		memory_tick(server);
+		ck_assert_uint_ge(tick_per_move() - began, fitting);
+		ck_assert_uint_le(tick_per_move() - began, 2 * fitting);
+	}
+	session_fixture_close(t);
+}
+END_TEST
+
 START_TEST(a_pass_rests_less_in_a_node_that_has_grown_beyond_maxmemory)
 {
 	struct overdraft overdraft = {.size = 64 << 20, .capacity = 1000 << 20, .node_grows = true};
@@ -188,9 +221,6 @@ START_TEST(a_pass_rests_less_in_a_node_that_has_grown_beyond_maxmemory)
 	limit(t, 200 << 20);
 	server->data->move = move_nowhere;
 	server->data->overdraft = &overdraft;
-	server->hooks.process.ticks = slow_ticks;
-	server->hooks.process.ticks_per_us = 1;
-	turn_mark(server, PHASE_OTHER);
 	ck_assert(!defragments_after(t, 1, 0) && defragments_after(t, 3000, 190));
 	ck_assert_uint_eq(server->memory.defrag_at_us, server->now_us + 2000);
 	ck_assert(defragments_after(t, 2, 200));
@@ -888,6 +918,7 @@ main(void)
 		only_lasting_holes_are_removed_while_memory_is_plentiful,
 		holes_stay_if_maxmemory_never_needs_their_pages,
 		a_pass_rests_between_its_steps_unless_holes_exceed_the_free_memory,
+		a_pass_moves_as_much_as_fits_into_a_quantum,
 		a_pass_rests_less_in_a_node_that_has_grown_beyond_maxmemory,
 		the_debt_of_a_script_is_known_before_the_next_tick,
 		writes_wait_for_no_pass_once_memory_is_plentiful,
