@@ -8,12 +8,12 @@
 #include "proto/base/assert.h"
 #include "proto/base/compiler.h"
 #include "proto/base/counter.h"
+#include "proto/base/elapsed.h"
 
 #define WEIGHT_LEAST (2 * PLAN_WEIGHT_MIN) /* of a full batch, however long the last one took */
-#define SHARE_WEIGHT 32u  /* or up to twice that: about as many calls as are prefetched together */
-#define LCORE_US     100u /* the work of a batch for each lcore (rule "Short batches") */
-#define BATCH_US     400u /* and for all, since one may have to do it alone */
-#define LOCKS_AHEAD  12u  /* are prefetched, since they were last used by other lcores */
+#define SHARE_WEIGHT 32u /* or up to twice that: about as many calls as are prefetched together */
+#define LCORE_TURNS  4u  /* for which a batch has work for each lcore (rule "Short batches") */
+#define LOCKS_AHEAD  12u /* are prefetched, since they were last used by other lcores */
 #define ORDERED_BIT  (UINT64_C(1) << BATCH_ORDERED)
 
 _Static_assert(PLAN_WEIGHT_MAX / SHARE_WEIGHT <= BATCH_RANGES, "each share has a range");
@@ -333,9 +333,8 @@ run_share(struct batch *b, struct server *server, uint32_t share)
 	if (atomic_load_explicit(&server->group->pubsub.is_used, memory_order_relaxed))
 		pubsub_catch_up(server);
 	server_set_expiry_clock(server, 0);
-	const struct batch_call *next =
-		run_calls(b, server, b->calls + b->nexts[share], end,
-			  start + (uint64_t)BATCH_US * server->hooks.process.ticks_per_us);
+	const struct batch_call *next = run_calls(b, server, b->calls + b->nexts[share], end,
+						  start + turn_job_ticks(server));
 	if (next < end) {
 		b->nexts[share] = (uint16_t)(next - b->calls);
 		keyspace_hand_over(server->keys, held);
@@ -392,8 +391,8 @@ batch_run_share(struct batch *b, struct server *server)
 static void
 choose_next_weight(struct batch *b, const struct server *server)
 {
-	uint64_t us = (uint64_t)LCORE_US * server->group->count;
-	uint64_t allowed = (us < BATCH_US ? us : BATCH_US) * server->hooks.process.ticks_per_us;
+	uint64_t allowed = sooner(LCORE_TURNS * turn_quantum(server) * server->group->count,
+				  JOBS_US * server->hooks.process.ticks_per_us);
 	uint64_t ticks = atomic_load_explicit(&b->ticks, memory_order_relaxed);
 	uint64_t weight = ticks > 0 ? b->weight * allowed / ticks : PLAN_WEIGHT_MAX;
 	b->weight_max = weight < PLAN_WEIGHT_MAX ? (uint32_t)weight : PLAN_WEIGHT_MAX;

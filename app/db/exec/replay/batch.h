@@ -12,8 +12,8 @@
  * - A share waits for nothing, and belongs to no lcore until one begins it. An lcore that sleeps
  *   or is busy therefore delays no batch.
  * - Rule "Short batches". The size of a batch follows the time that the last one took, so that
- *   clients wait for a fraction of a millisecond. After a slow command, the lcore hands the rest of
- *   its share over again, and can end its turn.
+ *   its slots stay locked for only a few turns (turn.h). If a slow command has used up the time of
+ *   a job, the lcore hands the rest of its share over again, and can end its turn.
  * - Rule "Ordered share". One share has all commands on the slots that cannot run apart: those of a
  *   command with keys in several slots, and those that clients listen to. A client listens if it
  *   waits for a key or watches it, or has subscribed. The other shares then begin after this one,
