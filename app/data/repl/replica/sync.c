@@ -17,6 +17,7 @@
 #include "app/data/repl/repl.h"
 #include "app/data/repl/replica/sync_end.h"
 #include "app/db/exec/memory.h"
+#include "app/db/exec/turn.h"
 #include "app/db/store/slot_table.h"
 #include "app/sys/threads/resolver.h"
 #include "proto/base/address.h"
@@ -280,12 +281,22 @@ sync_may_continue(const struct repl *repl)
 
 /* ---- receiving ---- */
 
-/* Copies received bytes into the buffer, as far as they fit. Returns false without memory. */
+/* Copies up to max received bytes into the buffer. Returns false without memory. */
 static bool
-collect(struct repl_lcore *l)
+collect(struct repl_lcore *l, size_t max)
 {
 	struct primary_link *s = l->primary_link;
-	return link_read(&s->link, &s->reader, SYNC_READ_MAX) >= 0;
+	return link_read(&s->link, &s->reader, max) >= 0;
+}
+
+/* Returns how many bytes of the stream can be copied in about a third of a job's share (turn.h). */
+static size_t
+bytes_per_turn(const struct server *server)
+{
+	uint64_t per_us = server_process(server)->ticks_per_us;
+	return per_us > 0
+		       ? sooner(SYNC_READ_PER_US * turn_job_ticks(server) / per_us, SYNC_READ_MAX)
+		       : SYNC_READ_MAX;
 }
 
 /* Parses commands that have arrived, as many as there is room for. */
@@ -293,7 +304,7 @@ static void
 read_ahead(struct repl_lcore *l)
 {
 	struct primary_link *s = l->primary_link;
-	if (applier_wants_bytes(&s->applier) && !collect(l))
+	if (applier_wants_bytes(&s->applier) && !collect(l, bytes_per_turn(l->server)))
 		s->applier.end = REPLAY_NO_MEMORY;
 	applier_parse(&s->applier, &s->reader);
 }
@@ -487,7 +498,8 @@ sync_act(struct repl_lcore *l)
 	end_for_shutdown(l);
 	if (s->link.conn == NULL)
 		return;
-	if (!uses_file(s) && s->state != SYNC_STREAMING && !s->has_rest && !collect(l))
+	if (!uses_file(s) && s->state != SYNC_STREAMING && !s->has_rest &&
+	    !collect(l, SYNC_READ_MAX))
 		reason = SYNC_END_NO_MEMORY;
 	if (reason == SYNC_END_NONE)
 		reason = read_answers(l);
