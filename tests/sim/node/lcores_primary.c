@@ -225,7 +225,7 @@ link_ends_at_an_argument_of_4_gb(struct host *host)
 }
 
 /* While a busy slot keeps a full burst from being applied, the connection fills up. The next
- * read takes SYNC_READ_MAX, although the buffer has more room. */
+ * read takes a quantum's bytes, although the buffer has more room. */
 void
 link_reads_a_part_at_a_time(struct host *host)
 {
@@ -258,7 +258,7 @@ link_reads_a_part_at_a_time(struct host *host)
 	l->allocator->may_use = may_use;
 	pass(QUICK_US);
 	size_t taken = reader_bytes(r).len - before;
-	expect(taken == SYNC_READ_MAX, "%zu bytes are read at once", taken);
+	expect(taken == (size_t)SYNC_READ_PER_US * QUANTUM_US, "%zu bytes are read at once", taken);
 	release_key(&holder, host);
 	pass(CLOSE_US);
 	expect_key(&admin, "last");
