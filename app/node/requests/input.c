@@ -215,10 +215,11 @@ pump(struct serve *serve, struct client *client, unsigned free_steps)
 		end_if_done(serve, client);
 }
 
+/* A client that has waited for this turn finds no other client's commands in the group. */
 void
 serve_pump(struct serve *serve, struct client *client)
 {
-	pump(serve, client, STEPS_MIN);
+	pump(serve, client, client->postponed == VERDICT_TURN ? 1 : STEPS_MIN);
 }
 
 void

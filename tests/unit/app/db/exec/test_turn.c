@@ -105,6 +105,20 @@ START_TEST(long_calls_end_with_the_quantum_unless_they_are_quick)
 }
 END_TEST
 
+START_TEST(a_slow_call_begins_only_if_half_of_it_fits)
+{
+	open_server();
+	const struct call scan = {.session = &(struct session){0},
+				  .command = command_lookup(server(), SPAN("scan"))};
+	for (uint64_t us = 6; us <= 8; us += 2) {
+		turn_begin(server(), now);
+		turn_mark_call(server(), &scan, us * PER_US, now += us * PER_US);
+		ck_assert_uint_eq(turn_is_spent(server()), us + us / 2 > QUANTUM_US);
+	}
+	server_fixture_close(d);
+}
+END_TEST
+
 static void
 fill(const char *options)
 {
@@ -159,5 +173,6 @@ main(void)
 			 jobs_divide_a_quantum_or_the_time_of_the_commands,
 			 an_old_debt_is_paid_a_quantum_at_a_time,
 			 long_calls_end_with_the_quantum_unless_they_are_quick,
+			 a_slow_call_begins_only_if_half_of_it_fits,
 			 expiry_takes_a_quantum_in_each_turn, freeing_takes_a_quantum_in_each_turn);
 }
