@@ -1,6 +1,7 @@
 /* tests/unit/app/node/requests/test_turns.c - work that is spread over turns keeps its order. */
 #include <string.h>
 
+#include "app/db/exec/server_internal.h"
 #include "tests/unit/app/node/requests/fake_node.h"
 #include "tests/unit/runner.h"
 
@@ -25,6 +26,33 @@ START_TEST(a_request_passes_a_long_pipeline_which_still_ends_after_its_fin)
 	run();
 	ck_assert_str_eq(ask(other, "INCRBY n 0"), ":16384\r\n");
 	ck_assert(peer_got_fin(busy));
+	node_close();
+}
+END_TEST
+
+static uint64_t
+long_after_the_start(void)
+{
+	return UINT64_C(100) * QUANTUM_US;
+}
+
+START_TEST(a_parked_client_runs_one_group_if_that_spends_the_share)
+{
+	char pipeline[sizeof("GET k;") * 4 * CALL_GROUP_MAX];
+	node_open(1);
+	struct conn *busy = connect_to(1);
+	struct process_hooks *process = &node.lcores[1].serve.of.server->hooks.process;
+	process->ticks = long_after_the_start;
+	process->ticks_per_us = 1;
+	for (char *at = pipeline; at < pipeline + strlen("GET k;") * 4 * CALL_GROUP_MAX;)
+		at = stpcpy(at, "GET k;");
+	send_commands(busy, pipeline);
+	turn(1);
+	ck_assert_uint_eq(strlen(peer_read(busy)), strlen("$-1\r\n") * 2 * CALL_GROUP_MAX);
+	for (unsigned i = 0; i < 2; i++) {
+		turn(1);
+		ck_assert_uint_eq(strlen(peer_read(busy)), CALL_GROUP_MAX * strlen("$-1\r\n"));
+	}
 	node_close();
 }
 END_TEST
@@ -108,6 +136,7 @@ main(void)
 {
 	return RUN_CASES("serve_turns",
 			 a_request_passes_a_long_pipeline_which_still_ends_after_its_fin,
+			 a_parked_client_runs_one_group_if_that_spends_the_share,
 			 a_late_lcore_begins_only_short_commands,
 			 a_queued_message_precedes_later_messages_and_replies,
 			 the_largest_client_of_any_lcore_is_evicted);
