@@ -10,7 +10,8 @@
  *   TURN_UNITS.
  * - Rule "Commands run to the end". A command is never interrupted. Once the share is spent, only
  *   short commands begin, unless no other kind has run in this turn (turn_is_full()). Others that
- *   have proved as quick as a step go on for a few quanta, since parking would cost more.
+ *   have proved as quick as a step go on for a few quanta, since parking would cost more. A slow
+ *   one ends the share early if less than half of its time is left.
  * - A turn of LONG_TURN_US or more is a *stall*, and is recorded (stats/stalls.h).
  * - Rule "Time owed to jobs". Housekeeping, a snapshot, a primary's stream and a migration are
  *   *jobs*. While one is behind, the time of commands is *owed* to the jobs. In each turn they get
