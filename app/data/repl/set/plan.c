@@ -148,7 +148,7 @@ check_pairs(const struct set_survey *s)
 static enum set_wait
 check_answer(const struct set_survey *s, unsigned member)
 {
-	if (s->listed[member].answer == ANSWER_NONE)
+	if (s->listed[member].answer == ANSWER_MISSING)
 		return SET_WAIT_ANSWER;
 	if (s->listed[member].answer == ANSWER_REFUSED)
 		return SET_WAIT_LOGIN;
@@ -227,7 +227,7 @@ static enum set_wait
 check_host(const struct set_survey *s, unsigned member)
 {
 	const struct set_report *r = report_of(s, member);
-	if (r == &s->own || s->listed[member].answer == ANSWER_NONE)
+	if (r == &s->own || s->listed[member].answer == ANSWER_MISSING)
 		return SET_WAIT_NONE;
 	if (r == NULL)
 		return check_answer(s, member);

@@ -16,7 +16,7 @@
 #define SET_PLAN_TEXT_MAX (SET_ADDRESS_MAX + 160)
 
 enum set_answer {
-	ANSWER_NONE,    /* it was not asked, or has not answered in time */
+	ANSWER_MISSING, /* it was not asked, or has not answered in time */
 	ANSWER_REFUSED, /* an error, such as -WRONGPASS */
 	ANSWER_NO_SET,  /* it is a server without the directive */
 	ANSWER_REPORT,

@@ -64,11 +64,11 @@ START_TEST(init_needs_three_new_nodes_that_agree)
 	EXPECT(set_plan_new, SET_WAIT_SAME_NAME, 2);
 	survey.listed[2].answer = ANSWER_REFUSED;
 	EXPECT(set_plan_new, SET_WAIT_LOGIN, 2);
-	survey.listed[2].answer = ANSWER_NONE;
+	survey.listed[2].answer = ANSWER_MISSING;
 	EXPECT(set_plan_new, SET_WAIT_ANSWER, 2);
 	survey.listed[2].answer = ANSWER_OURSELVES;
 	EXPECT(set_plan_new, SET_WAIT_OWN_ID, 2);
-	survey.listed[0].answer = survey.listed[2].answer = ANSWER_NONE;
+	survey.listed[0].answer = survey.listed[2].answer = ANSWER_MISSING;
 	EXPECT(set_plan_new, SET_WAIT_OWN_ADDRESS, 0);
 }
 END_TEST
@@ -81,7 +81,7 @@ START_TEST(an_empty_node_joins_the_latest_primary_that_lists_it)
 	second->state = SET_WAITING;
 	EXPECT(set_plan_new, SET_WAIT_JOIN, 1);
 	make_member(third, SET_PRIMARY, 'h', 2);
-	survey.listed[1].answer = ANSWER_NONE;
+	survey.listed[1].answer = ANSWER_MISSING;
 	EXPECT(set_plan_new, SET_WAIT_JOIN, 2);
 	survey.listed[1].answer = ANSWER_REPORT;
 	EXPECT(set_plan_new, SET_WAIT_JOIN, 2);
@@ -100,7 +100,7 @@ START_TEST(no_node_links_two_histories)
 	make_member(second, SET_PRIMARY, 'h', 1);
 	make_member(third, SET_CATCHING_UP, 'i', 1);
 	EXPECT(set_plan_new, SET_WAIT_ONE_HISTORY, 2);
-	survey.listed[2].answer = ANSWER_NONE;
+	survey.listed[2].answer = ANSWER_MISSING;
 	own->history = id_of('i'); /* it has met the third node */
 	EXPECT(set_plan_new, SET_WAIT_ONE_HISTORY, 1);
 	EXPECT(set_plan_forgotten, SET_WAIT_ONE_HISTORY, 1);
@@ -112,7 +112,7 @@ START_TEST(a_forgotten_member_returns_unless_it_would_undo_a_takeover)
 	three_new_nodes();
 	make_member(own, SET_WAITING, 'h', 3);
 	make_member(third, SET_PRIMARY, 'h', 4);
-	survey.listed[1].answer = ANSWER_NONE;
+	survey.listed[1].answer = ANSWER_MISSING;
 	EXPECT(set_plan_forgotten, SET_WAIT_JOIN, 2);
 	third->term = 2;
 	EXPECT(set_plan_forgotten, SET_WAIT_ONE_HISTORY, 2);
@@ -120,7 +120,7 @@ START_TEST(a_forgotten_member_returns_unless_it_would_undo_a_takeover)
 	EXPECT(set_plan_forgotten, SET_WAIT_JOIN, 2);
 	give_line(third, "shop d:1 b:1 c:1");
 	EXPECT(set_plan_forgotten, SET_WAIT_SAME_LIST, 2);
-	survey.listed[2].answer = ANSWER_NONE;
+	survey.listed[2].answer = ANSWER_MISSING;
 	EXPECT(set_plan_forgotten, SET_WAIT_NONE, 0);
 }
 END_TEST

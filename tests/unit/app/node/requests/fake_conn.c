@@ -386,6 +386,12 @@ conn_uncork_to(struct conn *conn, uint32_t position)
 }
 
 void
+conn_set_prompt(struct conn *conn)
+{
+	(void)conn;
+}
+
+void
 conn_abort(struct conn *conn)
 {
 	check_open(conn);
