@@ -1,0 +1,1 @@
+"""Checkers of client histories. README.md describes them."""
