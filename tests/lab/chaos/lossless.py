@@ -55,7 +55,8 @@ class Shard:
         self.longest_outages: dict[str, float] = collections.defaultdict(float)  # by what came before
         self.always = lab.ask(self.primary, "CONFIG", "GET", "appendonly")[1] == b"yes"
         self.ids = {who: lab.ask(who, "CLUSTER", "MYID").decode()
-                    for who in MEMBERS + NEW_MEMBERS}
+                    for who in range(1, lab.count + 1)}
+        self.voters = lab.everybody()[lab.count:]
 
     def form(self) -> None:
         lab = self.lab
@@ -218,7 +219,7 @@ class Shard:
     def split_brain(self) -> None:
         """A replica is forced to take over from a primary that is cut off from some nodes."""
         replica, other = self.random.sample([who for who in MEMBERS if who != self.primary], 2)
-        groups: list[list[Who]] = [[replica], [replica, other], [replica, *VOTERS],
+        groups: list[list[Who]] = [[replica], [replica, other], [replica, *self.voters],
                                    self.lab.everybody()]
         self.cut(self.primary, self.random.choice(groups))
         time.sleep(self.random.uniform(0, self.timeout_s / 2))
@@ -230,7 +231,8 @@ class Shard:
         for _ in range(self.random.randint(3, 8)):
             who, drawn = self.random.choice(MEMBERS), self.random.randrange(10)
             if drawn < 3:
-                self.cut(who, self.random.sample([*MEMBERS, *VOTERS], self.random.randint(1, 5)))
+                others = [*MEMBERS, *self.voters]
+                self.cut(who, self.random.sample(others, self.random.randint(1, len(others))))
             elif drawn < 6:
                 self.command(who)
             elif drawn < 8:
@@ -268,7 +270,7 @@ class Shard:
 
     def heal(self) -> None:
         self.note("heals", "all")
-        for who in MEMBERS + NEW_MEMBERS:
+        for who in self.ids:
             if not self.lab.alive(who):
                 status = self.lab.processes[who].returncode
                 check(status in (0, -signal.SIGKILL), f"node {who} ended with status {status}")

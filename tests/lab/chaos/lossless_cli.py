@@ -24,6 +24,10 @@ else the faults would prove nothing.
 are frozen, cut off or killed with their keepers, or pause for about that time. The cluster is one
 shard of three, or two pairs with arbiters.
 
+--set runs a replica set, whose members also lose their folders. Its history must be strictly
+serializable as a whole. The keys of a transaction or script are in different slots, and every second
+minute has FLUSHALL. The nodes keep their default timeouts, so --timeout changes only the waits.
+
 Needs root, /dev/net/tun, build/release (scripts/build) and the stock servers (scripts/install-deps
 --all). It removes everything that it created.
 Exit status: 0 on success. Otherwise 1, and the logs and the history are kept in build/.
@@ -43,6 +47,7 @@ from collections.abc import Iterator
 from lab import Down, Missing, check
 from lab.chaos.lossless import MEMBERS, NEW_MEMBERS, Shard, create_cluster
 from lab.chaos.new_shard import NewShard
+from lab.chaos.set_faults import faulty_set
 from lab.chaos.silences import LAYOUTS, TIMEOUT_MS, SilentShard
 from lab.chaos.workload import Workload
 from lab.silent_host import watched
@@ -61,6 +66,7 @@ def arguments() -> argparse.Namespace:
     kind.add_argument("--off", action="store_true", help="run without sync-replication")
     kind.add_argument("--always", action="store_true", help="run with appendfsync always")
     kind.add_argument("--silences", choices=LAYOUTS, help="let the primaries of this cluster fall silent")
+    parser.add_argument("--set", action="store_true", help="run a replica set; --always may be added")
     parser.add_argument("--lcores", type=int, choices=(1, 2, 3), default=2,
                         help="data lcores of each member (2)")
     parser.add_argument("--kernel", action="store_true",
@@ -69,7 +75,10 @@ def arguments() -> argparse.Namespace:
                         help="mean pause between two operations of a client (20)")
     parser.add_argument("--timeout", type=float, default=1, metavar="SECONDS",
                         help="cluster-node-timeout; all waits grow with it. Raise it on a busy machine (1)")
-    return parser.parse_args()
+    options = parser.parse_args()
+    if options.set and (options.off or options.silences):
+        parser.error("--set excludes --off and --silences")
+    return options
 
 
 def judge(shard: Shard | SilentShard, groups: list[int]) -> str:
@@ -118,6 +127,10 @@ def shard_of(options: argparse.Namespace) -> Iterator[Shard | SilentShard]:
     if options.silences:
         with watched(LAYOUTS[options.silences], TIMEOUT_MS, "--idle-mode", "adaptive") as site:
             yield SilentShard(site, options.pause / 1000, options.seed)
+        return
+    if options.set:
+        with faulty_set(options.always, options.pause / 1000, options.seed, options.timeout) as members:
+            yield members
         return
     mode = not options.off
     with create_cluster(mode, options.always, options.timeout) as lab:

@@ -49,9 +49,11 @@ class Request(NamedTuple):
     calls: int | None = None  # of a transfer by script, between its debit and its credit
     expected: str = ""
 
+    def key(self, name: str) -> str:
+        return f"{name}{{{self.group}}}"
+
     def commands(self) -> list[Command]:
-        log, debit, credit, queue, register = (
-            f"{name}{{{self.group}}}" for name in ("log", "debit", "credit", "queue", "register"))
+        log, debit, credit, queue, register = map(self.key, ("log", "debit", "credit", "queue", "register"))
         append, audit = ("APPEND", log, self.token), ("MGET", log, debit, credit)
         if self.calls is not None:
             return [("EVAL", TRANSFER, 3, log, debit, credit, self.token, self.amount, self.calls)]
@@ -119,6 +121,8 @@ def perform(connection: Connection, node: Who, request: Request) -> tuple[str, s
 class Workload:
     """pause: the mean time between two operations of a client, in seconds."""
 
+    request = Request
+
     def __init__(self, lab: Cluster, members: Iterable[Who], pause: float) -> None:
         self.lab, self.members, self.pause = lab, list(members), pause
         self.lock = threading.Lock()
@@ -149,14 +153,14 @@ class Workload:
         kind = "transfer" if long else random.choice(kinds)
         with self.lock:
             if kind in READER_KINDS and random.random() < 0.2:
-                return Request(kind, random.choice(self.groups))
+                return self.request(kind, random.choice(self.groups))
             if kind in (*READER_KINDS, "pop"):
-                return Request(kind, self.groups[-1])
+                return self.request(kind, self.groups[-1])
             if self.group_tokens >= GROUP_TOKENS:
                 self.open_group()
             self.tokens += 1
             self.group_tokens += 1
-            request = Request(kind, self.groups[-1], f"{self.tokens % 16**6:06x}")
+            request = self.request(kind, self.groups[-1], f"{self.tokens % 16**6:06x}")
             if kind == "transfer":
                 calls = random.choice((None, None, 0, LONG_SCRIPT_CALLS))
                 return request._replace(amount=random.randint(1, 99),
@@ -214,11 +218,14 @@ class Workload:
             thread.join()
         check(not self.errors, lambda: f"a client failed: {self.errors[0]!r}")
 
+    def final_request(self, group: int) -> Request:
+        return self.request("final", group)
+
     def read_finals(self, primary: Who, groups: Sequence[int], finals: list[str]) -> None:
         """Adds the groups that finals still lacks, until the node does not answer a read."""
         with Connection(self.lab.address(primary), ANSWER_S) as connection:
             for group in groups[len(finals):]:
-                outcome, line = perform(connection, primary, Request("final", group))
+                outcome, line = perform(connection, primary, self.final_request(group))
                 if outcome != "ok":
                     return
                 finals.append(line)
