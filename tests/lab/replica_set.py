@@ -54,7 +54,8 @@ class ReplicaSet(Cluster):
     def line(self, who: Who) -> list[str]:
         """The arguments of the node's directive."""
         name, members = self.lines.get(who, (NAME, MEMBERS))
-        return [name, *map(self.endpoint, members)]
+        addresses = map(self.address, members)
+        return [name, *(f"[{ip}]:{port}" if ":" in ip else f"{ip}:{port}" for ip, port in addresses)]
 
     def home(self, who: Who) -> str:
         return self.path(who, "dir")
