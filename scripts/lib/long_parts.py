@@ -9,6 +9,7 @@ PATTERNS = {  # a long test belongs to the first part whose pattern its ID match
     "network": r"interop/(network|transports)/",
     "twin": r"twin/",
     "upstream-cluster": r"upstream/.*-cluster\]",
+    "upstream-set": r"upstream/.*-set\]",
     "upstream": r"upstream/",
     "simulators": r"sim/",
     "model": r"model/",

@@ -31,6 +31,7 @@ class TestFile:
     memory_mb: int = 256  # of each node
     standalone: bool = False  # Harness.EXTERNAL without a cluster, and in database 9
     one_database: bool = False  # standalone in database 0, and without checks of encodings
+    in_set: bool = False  # standalone, but the node is the primary of a replica set
     varies: bool = False  # the number and the names of its tests are random
     edits: tuple[Edit, ...] = ()  # for the stock server and the node alike
     stand_ins: tuple[Edit, ...] = ()  # for the node only
@@ -56,7 +57,13 @@ class TestFile:
     @property
     def title(self) -> str:
         """Its name in the table and in the lists of known failures."""
-        return self.name.replace("unit/", "standalone/", 1) if self.standalone else self.name
+        folder = "set/" if self.in_set else "standalone/" if self.standalone else "unit/"
+        return self.name.replace("unit/", folder, 1)
+
+    @property
+    def outside_set(self) -> TestFile:
+        """A file for a replica set has the control and the known failures of this one."""
+        return dataclasses.replace(self, in_set=False)
 
     @property
     def stem(self) -> str:
@@ -331,13 +338,22 @@ VALKEY_TLS = TestFile("unit/tls", 30, tls=True, crash_valkey_9_1_0=(
     "TLS: Certificate CN with an embedded NUL does not authenticate as the truncated user",
     "TLS: connTLSWritev stack overflow crash reproduction"))
 
+MORE_REPLICAS = dict.fromkeys(("unit/multi", "unit/scripting"), (
+    Edit(r"(?<=min-replicas-to-write )[12]\b", "3", "min-replicas-to-write exceeds the two replicas"),))
+
+
+def in_set(files: list[TestFile]) -> list[TestFile]:
+    return [dataclasses.replace(file, in_set=True, stand_ins=file.stand_ins + MORE_REPLICAS.get(file.name, ()))
+            for file in files]
+
+
 SUITES = {
     "redis": {"commands": COMMANDS, "standalone": STANDALONE, "cluster": CLUSTER,
               "integration": INTEGRATION, "security": SECURITY, "aof": AOF,
-              "tls": [TestFile("unit/tls", tls=True)]},
+              "tls": [TestFile("unit/tls", tls=True)], "set": in_set(STANDALONE)},
     "valkey": {"cluster": VALKEY_CLUSTER, "commands": VALKEY_COMMANDS,
                "security": VALKEY_SECURITY, "aof": [TestFile("unit/wait", 60)],
-               "tls": [VALKEY_TLS]},
+               "tls": [VALKEY_TLS], "set": in_set(VALKEY_COMMANDS)},
 }
 
 

@@ -3,6 +3,7 @@
   commands     25 files of tests/unit, against one node with 3 data lcores (the default);
                35 files of Valkey's, without a cluster and in database 0
   standalone   the same files without a cluster, where they use several databases
+  set          the files that run without a cluster, against the primary of a replica set
   cluster      the 31 files of tests/cluster, or 29 files of Valkey's tests/unit/cluster
   integration  the 13 replication files of tests/integration
   security     the files on ACL and AUTH
@@ -13,8 +14,8 @@
 Debian's source package and the stock server's results are kept in ~/.cache/pollis/redis-suite.
 Needs root, /dev/net/tun, tclsh, nft, the stock server and, the first time, Debian's archive.
 POLLIS_BUILD names the build (default: build/release), and POLLIS_SHAPE the data lcores of each node
-(default: "three" for commands and standalone, otherwise "one"). In the shape "kernel" the harness
-starts the node as it starts a stock server, on sockets of the kernel and without a tap.
+(default: "three" for commands, standalone and set, otherwise "one"). In the shape "kernel" the
+harness starts the node as it starts a stock server, on sockets of the kernel and without a tap.
 
 The last line is "N of M passed". The exit status is 1 if a test fails that is not listed in
 tests/upstream/known-failures.toml, if a file runs no test, or if the stock server fails.
@@ -89,7 +90,7 @@ def make_runner(options: argparse.Namespace) -> Runner:
 def check_file(runner: Runner, file: TestFile, listed: Mapping[str, Known],
                options: argparse.Namespace) -> tuple[Verdict, str]:
     """Returns the verdict on one file, and its part of the table."""
-    control = runner.control(file)
+    control = runner.control(file.outside_set)
     if control.errors or options.control_only:
         result = verdict.judge_control(control)
         return result, report.row(file, result, None, options.failures)
@@ -127,8 +128,8 @@ def run_suites(options: argparse.Namespace) -> int:
     pool = concurrent.futures.ThreadPoolExecutor(options.jobs)
     try:
         futures = {file: pool.submit(check_file, runner, file,
-                                     listed.get(file.name, {}) | listed.get(file.title, {}),
-                                     options)
+                                     listed.get(file.name, {}) | listed.get(file.outside_set.title, {})
+                                     | listed.get(file.title, {}), options)
                    for file in order}
         for file in files:
             results[file.title], text = futures[file].result()

@@ -2,6 +2,7 @@
 
 The command suite needs this, because it treats the node as an external server. It runs inside the
 sandbox, in the copy of the tests. Unless it is standalone, the server owns all slots of a cluster.
+As the primary of a replica set, it has its two replicas on the next ports.
 """
 from __future__ import annotations
 
@@ -15,13 +16,14 @@ from lab import became
 
 HOST = os.environ["SUITE_HOST"]
 STANDALONE = bool(os.environ["SUITE_STANDALONE"])
+IN_SET = bool(os.environ["SUITE_SET"])
 START_SECONDS = 60
 CONFIGURATION = """port {port}
-dir tests/tmp
+dir {folder}
 logfile log.txt
 save ""
 maxclients 10000
-cluster-enabled {cluster}
+{mode}
 enable-debug-command yes
 enable-protected-configs yes
 """
@@ -42,23 +44,37 @@ def wait_for_reply(server: subprocess.Popen[bytes], port: str, command: str, exp
 
 
 def fail(reason: str) -> int:
+    print(reason, flush=True)
     pathlib.Path("fatal").write_text(reason, "utf-8")
     return 1
 
 
+def start(port: str, folder: str, mode: str) -> subprocess.Popen[bytes]:
+    """The server ends with the sandbox."""
+    pathlib.Path(folder).mkdir(exist_ok=True)
+    file = pathlib.Path(f"server-{port}.conf")
+    file.write_text(CONFIGURATION.format(port=port, folder=folder, mode=mode), "ascii")
+    return subprocess.Popen([program("server"), file])
+
+
 def main(port: str, *command: str) -> int:
-    configuration = CONFIGURATION.format(port=port, cluster="no" if STANDALONE else "yes")
-    pathlib.Path("server.conf").write_text(configuration, "ascii")
-    server = subprocess.Popen([program("server"), "server.conf"])  # it ends with the sandbox
-    steps = [("PING", "PONG")]
-    if not STANDALONE:
+    mode, steps = "cluster-enabled no", [("PING", "PONG")]
+    others = [str(int(port) + n) for n in (1, 2)] if IN_SET else []
+    if IN_SET:
+        mode = "replica-set suite " + " ".join(f"{HOST}:{each}" for each in (port, *others))
+        steps += [("CLUSTER INIT", "OK"), ("INFO replication", "sync_set_linked:2"),
+                  ("INFO replication", "replica_set_state:primary")]
+    elif not STANDALONE:
+        mode = "cluster-enabled yes"
         steps += [("CLUSTER ADDSLOTSRANGE 0 16383", "OK"), ("CLUSTER INFO", "cluster_state:ok")]
+    servers = [start(port, "tests/tmp", mode), *(start(each, f"tests/tmp/{each}", mode) for each in others)]
     for request, expected in steps:
-        if not wait_for_reply(server, port, request, expected):
+        if not wait_for_reply(servers[0], port, request, expected):
             return fail(f"the server did not answer {request} with {expected}")
     status = subprocess.call(command)
-    if server.poll() is not None:
-        return fail(f"the server exited with status {server.returncode}")
+    for server in servers:
+        if server.poll() is not None:
+            return fail(f"a server exited with status {server.returncode}")
     return status
 
 

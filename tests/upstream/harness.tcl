@@ -46,6 +46,15 @@ proc ::pollis::read_replicated {s} {
     return $command
 }
 
+# The records never end, so the stream counts as empty if nothing else has come for 2 s.
+proc ::pollis::read_without_records {s} {
+    set deadline [expr {[clock milliseconds] + 2000}]
+    while {[clock milliseconds] < $deadline} {
+        set command [read_with_records $s]
+        if {[lindex $command 0] ne "ping" || [llength $command] == 1} {return $command}
+    }
+}
+
 # Redis 7.0 has no listpacks for lists and sets. The node reports them, as later versions do.
 proc ::pollis::old_encoding {key} {
     set encoding [r object encoding $key]

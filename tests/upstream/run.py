@@ -116,6 +116,7 @@ class Runner:
             "SUITE_HOST": self.host,
             "SUITE_HOME": str(home),
             "SUITE_STANDALONE": "1" * file.standalone,
+            "SUITE_SET": "1" * file.in_set,
             "SUITE_BAD_STARTS": "1" * file.bad_starts,
             "SUITE_CONTROL": "1" * is_control,
             "SUITE_SERVER": str(self.server(is_control)),

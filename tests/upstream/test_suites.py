@@ -10,7 +10,7 @@ JOBS = {"cluster": 3, "integration": 2}  # their files mostly wait
 @pytest.mark.downloads
 @pytest.mark.timeout(3600)
 @pytest.mark.parametrize("suite", ["cluster", "integration", "commands", "standalone", "security",
-                                   "tls", "aof"])
+                                   "tls", "aof", "set"])
 def test_only_known_tests_fail(suite, monkeypatch):
     monkeypatch.delenv("POLLIS_SHAPE")  # each suite has its own default
     run_script("lab", "redis-suite", "--suite", suite, "--retry", "--jobs", str(JOBS.get(suite, 1)),

@@ -24,6 +24,9 @@ SERVER_EDITS = (
 STREAM_EDITS = (
     Edit(r"(?<=\$patterns \$j\] \[)read_from_replication_stream", "::pollis::read_replicated"),
     Edit(r"^proc attach_to_replication_stream \{\} \{", r"\g<0> array unset ::pollis::stream"))
+# A synchronous primary sends its own records as PINGs with an argument, which replicas ignore.
+RECORDS_EDIT = Edit(r"^proc read_from_replication_stream ",
+                    r"\g<0>{s} {::pollis::read_without_records $s}\nproc read_with_records ")
 # A data lcore does not write its log lines itself, so a line can appear after the reply.
 LOG_EDIT = Edit(r"^proc verify_log_message .*", r"\g<0>\n    "
                 "catch {wait_for_log_messages $srv_idx [list $pattern] $from_line 100 20}")
@@ -93,6 +96,8 @@ def prepare(home: pathlib.Path, source: Source, file: TestFile, stand_ins: bool,
         apply(tests / "support/server.tcl", *SERVER_EDITS)
     if file.standalone and not file.one_database:
         apply(tests / "test_helper.tcl", *STREAM_EDITS)
+    if file.in_set:
+        apply(tests / "test_helper.tcl", RECORDS_EDIT)
     apply(tests / "support/util.tcl", LOG_EDIT, ANNOTATIONS_EDIT)
     apply(home / file.path, *file.edits)
     if file.tls:
