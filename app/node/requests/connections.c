@@ -27,6 +27,7 @@
 #define ATTACK_LOG_US   60000000 /* as in Redis: one line a minute does not fill the log */
 #define LIMITS_US       1000000  /* how often all clients are checked against their limits */
 #define SOFT_LIMITS_US  250000   /* the same if normal clients have a soft output limit */
+#define PARKED_MS       500      /* see is_dismissed() */
 #define LINGER_MS       60000    /* a client that lingers is reset after so long without progress */
 #define LINK_REST_MAX   (4u << 20) /* the largest send buffer of Linux, by default */
 #define END_UNITS       8u         /* of work for a client that ends (turn.h) */
@@ -313,14 +314,17 @@ serve_end_inside_script(struct serve *serve, uint64_t now_us)
 	}
 }
 
-/* See app/data/repl/set/member.h. A parked client is told that its command has not run, or is left
- * to a later sweep. */
+/* See app/data/repl/set/member.h. A parked client first gets the time to be told that its command
+ * has not run. It must be gone before a former primary serves reads, however long a pause lasts. */
 static bool
-is_dismissed(const struct serve *serve, const struct client *client)
+is_dismissed(const struct serve *serve, const struct client *client, uint64_t now_us)
 {
+	_Static_assert(PARKED_MS * 1000 + LIMITS_US < SET_CATCH_UP_US, "a sweep comes in between");
 	const struct session *session = &client->session;
+	bool is_spared =
+		client->is_parked && elapsed(serve->dismissed_ms, now_us / 1000) < PARKED_MS;
 	return session->created_ms < serve->dismissed_ms && client->end == CLIENT_OPEN &&
-	       !client->is_parked && !is_link(client) && !session_is_local(session) &&
+	       !is_spared && !is_link(client) && !session_is_local(session) &&
 	       session->wait != WAIT_SHUTDOWN;
 }
 
@@ -342,7 +346,7 @@ check_client(struct serve *serve, struct session *session, uint64_t now_us)
 		session->flags |= SESSION_CLOSE_NOW;
 	if (session->flags & SESSION_CLOSE_NOW)
 		serve_mark_end(serve, client, CLIENT_END_KILLED);
-	else if (is_dismissed(serve, client))
+	else if (is_dismissed(serve, client, now_us))
 		dismiss(serve, client);
 	else if (session->output_buffered > 0 && !is_link(client) && !client->beyond_limit &&
 		 client_exceeds_limits(client, now_us))

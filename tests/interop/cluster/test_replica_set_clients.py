@@ -184,3 +184,16 @@ def test_a_planned_handover_sends_workers_away_without_an_error_of_their_command
         for client in idle:
             assert_only_sent_away(client)
         assert lab.ask(lab.primary(*replicas), "GET", "k") == b"v"
+
+
+@pytest.mark.shapes("two")
+def test_a_paused_client_of_a_former_primary_does_not_stay_with_the_replica():
+    """The pause outlasts the failover, and the time in which the node refuses reads."""
+    with replica_set() as lab:
+        old, new, _ = lab.settle()
+        with Connection(lab.address(old), WAIT_S) as client:
+            client.send(("CLIENT", "PAUSE", 8000, "ALL"), ("GET", "k"))
+            assert client.receive() == b"OK"
+            lab.ask(new, "CLUSTER", "FAILOVER", "FORCE")
+            lab.ask(lab.primary(new), "SET", "k", "new")
+            assert_only_sent_away(client)
