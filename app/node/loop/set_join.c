@@ -3,6 +3,7 @@
 #include "app/node/loop/set_join.h"
 
 #include <stdio.h>
+#include <string.h>
 
 #include "app/data/repl/repl.h"
 #include "app/db/config/set_settings.h"
@@ -160,6 +161,8 @@ set_join_turn(struct set_join *join, uint64_t now_us)
 		return;
 	join->look_at_us = now_us + LOOK_US;
 	struct look look = look_at_view(join, NULL);
+	if (set_state_of(join->repl->group) == SET_PRIMARY)
+		atomic_store(&join->repl->set.is_founding, false);
 	if (!node_id_is_nobody(&look.replaced) && (look.is_new || has_lease(join))) {
 		log_notice("Forgetting node %.*s, because another node answers at its address",
 			   NODE_ID_LEN, (const char *)look.replaced.bytes);
@@ -169,6 +172,16 @@ set_join_turn(struct set_join *join, uint64_t now_us)
 		ask_survey(join, look.is_new ? SURVEY_EVERYBODY : look.forgetters);
 }
 
+/* See rule "One founder". */
+static bool
+outranks_rival(const struct set_join *join)
+{
+	const struct set_survey *survey = &surveyor_of(join)->result;
+	const struct node_id *rival = &survey->listed[join->plan.member].report.node;
+	return join->plan.wait == SET_WAIT_OTHER_INIT &&
+	       memcmp(survey->own.node.bytes, rival->bytes, NODE_ID_LEN) < 0;
+}
+
 enum set_init
 set_join_init(struct set_join *join, struct resp_writer *w)
 {
@@ -176,9 +189,12 @@ set_join_init(struct set_join *join, struct resp_writer *w)
 				   SPAN("16383")};
 	char text[SET_PLAN_TEXT_MAX];
 	bool is_new = look_at_view(join, NULL).is_new;
-	if (is_new && join->init_survey == 0)
+	if (is_new && join->init_survey == 0) {
+		atomic_store(&join->repl->set.is_founding, true);
 		join->init_survey = join->surveys_asked + 1;
-	if (is_new && join->surveys_taken < greater(join->init_survey, join->surveys_asked))
+	}
+	if (is_new && (join->surveys_taken < greater(join->init_survey, join->surveys_asked) ||
+		       outranks_rival(join)))
 		return SET_INIT_WAITS;
 	join->init_survey = 0;
 	if (is_new && join->plan.wait == SET_WAIT_INIT) {
@@ -186,6 +202,7 @@ set_join_init(struct set_join *join, struct resp_writer *w)
 		run(join, all, 4);
 		return SET_INIT_DONE;
 	}
+	atomic_store(&join->repl->set.is_founding, false);
 	if (is_new)
 		resp_errorf(w, "ERR The set cannot be founded here: %s",
 			    set_plan_text(&surveyor_of(join)->result, join->plan, text));

@@ -40,6 +40,7 @@ set_member_report(const struct repl_lcore *l, struct set_report *report)
 {
 	const struct repl *repl = l->node;
 	const struct config *config = server_config(l->server);
+	bool is_founding = atomic_load(&repl->set.is_founding); /* it outlasts SET_NEW */
 	struct peer me = {.is_primary = true};
 	bool has_started = peers_get(repl->peers, 0, &me) &&
 			   atomic_load(&repl->facts->roles_taken) != 0 &&
@@ -50,6 +51,7 @@ set_member_report(const struct repl_lcore *l, struct set_report *report)
 		.node = me.id,
 		.history = history_of(repl->peers, &me),
 		.term = me.term,
+		.is_founding = is_founding,
 		.bus_port = config->cluster_announce_bus_port != 0
 				    ? config->cluster_announce_bus_port
 				    : repl->set.bus_port,

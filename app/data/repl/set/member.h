@@ -22,6 +22,7 @@ struct set_member {
 	uint16_t bus_port;
 	_Atomic uint64_t dismissed_ms; /* clients that connected earlier are closed */
 	_Atomic enum set_wait wait;    /* of a new node; the control lcore writes it */
+	_Atomic bool is_founding;      /* likewise; see rule "One founder" */
 	struct surveyor surveyor;
 	/* The rest is data lcore 1's. A time of 0 means that the state does not hold. */
 	uint64_t follows_since_us, stopped_since_us;

@@ -36,6 +36,7 @@ static const struct {
 	[SET_WAIT_EMPTY_FOLDER] = {"empty_folder", false,
 		"the set exists, and joining it would delete this node's data. Stop this node, and "
 		"move its files away"},
+	[SET_WAIT_OTHER_INIT] = {"other_init", true, "has received CLUSTER INIT, and is founding the set"},
 	[SET_WAIT_ONE_HISTORY] = {"one_history", true,
 		"has another history of the set, as after a second CLUSTER INIT. Stop the node with "
 		"the wrong one, and move its files away"},
@@ -172,6 +173,8 @@ check_founder(const struct set_survey *s, unsigned member)
 		return SET_WAIT_SAME_LIST;
 	if (has_history(r)) /* this node has met a primary, which is gone */
 		return SET_WAIT_ONE_HISTORY;
+	if (r != &s->own && r->is_founding)
+		return SET_WAIT_OTHER_INIT;
 	if (r->state != SET_NEW)
 		return SET_WAIT_LOAD;
 	return r != &s->own && r->has_data ? SET_WAIT_EMPTY_NODE : SET_WAIT_NONE;

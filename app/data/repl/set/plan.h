@@ -4,6 +4,9 @@
  * - Rule "Never found by itself". If all folders are missing, as with unmounted volumes, the nodes
  *   would serve an empty database. So only CLUSTER INIT founds a set, and only if all three nodes
  *   answer, are new, and agree on the name and the list.
+ * - Rule "One founder". A node reports that it has received CLUSTER INIT before it begins its
+ *   survey. Of two such nodes at least one therefore sees the other. It yields if its ID is the
+ *   greater one, and otherwise asks again.
  * - Rule "Ask before MEET". A MEET merges two clusters for good, and one of them loses its slots.
  *   So a node meets only one that has its name and lists its address, and none at all while the
  *   listed nodes have two histories.
@@ -47,6 +50,7 @@ enum set_wait {
 	SET_WAIT_OWN_ID,
 	SET_WAIT_EMPTY_NODE,
 	SET_WAIT_EMPTY_FOLDER,
+	SET_WAIT_OTHER_INIT,
 	SET_WAIT_ONE_HISTORY,
 	SET_WAIT_PRIMARY,
 	SET_WAIT_JOIN,

@@ -31,6 +31,7 @@ set_report_write(const struct set_report *report, struct text *out)
 		INFO_TEXT("replica_set_id", id_text(&report->history, history)),
 		INFO_NUMBER("replica_set_term", report->term),
 		INFO_NUMBER("replica_set_new_with_data", report->has_data),
+		INFO_NUMBER("replica_set_founding", report->is_founding),
 		INFO_TEXT("replica_set_node", id_text(&report->node, node)),
 		INFO_NUMBER("replica_set_bus_port", report->bus_port),
 	};
@@ -87,6 +88,8 @@ set_report_read(struct set_report *report, const char *line)
 		field_number(value, INT64_MAX, &report->term);
 	else if (span_equal(name, SPAN("new_with_data")))
 		report->has_data = !span_equal(value, SPAN("0"));
+	else if (span_equal(name, SPAN("founding")))
+		report->is_founding = !span_equal(value, SPAN("0"));
 	else if (span_equal(name, SPAN("node")))
 		read_id(&report->node, value);
 	else if (span_equal(name, SPAN("bus_port")) && field_number(value, UINT16_MAX, &number))

@@ -15,7 +15,8 @@ struct set_report { /* all zero: the server is in no set */
 		history; /* the shard id that CLUSTER INIT has founded; nobody: none is known */
 	uint64_t term;   /* that it leads or follows */
 	uint16_t bus_port;
-	bool has_data; /* with SET_NEW: keys or functions, which joining would delete */
+	bool has_data;    /* with SET_NEW: keys or functions, which joining would delete */
+	bool is_founding; /* it has received CLUSTER INIT, and has not refused it */
 };
 
 void set_report_write(const struct set_report *report, struct text *out);

@@ -54,6 +54,10 @@ START_TEST(init_needs_three_new_nodes_that_agree)
 	own->has_data = true;
 	give_line(second, "shop c:1 A:1 b:1");
 	EXPECT(set_plan_new, SET_WAIT_INIT, 0);
+	own->is_founding = third->is_founding = true;
+	EXPECT(set_plan_new, SET_WAIT_OTHER_INIT, 2);
+	third->is_founding = false;
+	EXPECT(set_plan_new, SET_WAIT_INIT, 0);
 	third->has_data = true;
 	EXPECT(set_plan_new, SET_WAIT_EMPTY_NODE, 2);
 	third->state = SET_WAITING;
