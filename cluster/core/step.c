@@ -314,6 +314,20 @@ take_heartbeat(struct cluster *c, uint32_t sender, const struct cluster_event *e
 		namesake_on_pong(c, sender, &msg->head, out);
 }
 
+/* See RULES.md "A set meets no other cluster". */
+static bool
+is_of_other_cluster(const struct cluster *c, const struct bus_msg *meet)
+{
+	const struct bus_ping *ping = &meet->ping;
+	if (!slots_are_none(&meet->head.slots))
+		return (ping->extensions & BUS_EXT_SHARD_ID) == 0 ||
+		       !node_id_equal(&ping->shard_id, &c->nodes[0].shard_id);
+	for (unsigned i = 0; i < ping->gossip_count; i++)
+		if (view_find(c, &ping->gossip[i].id) != NODE_NONE)
+			return false;
+	return ping->gossip_count > 0;
+}
+
 /*
  * sender is a known node that is past its handshake; bound is the node whose outbound link this is.
  * Either may be NODE_NONE.
@@ -323,6 +337,11 @@ on_heartbeat(struct cluster *c, uint32_t sender, uint32_t bound, const struct cl
 	     struct effects *out)
 {
 	uint16_t type = event->msg->head.type;
+	if (c->config.is_replica_set && sender == NODE_NONE && type == BUS_MEET &&
+	    is_of_other_cluster(c, event->msg)) {
+		refuse(c, out, NODE_NONE, MESSAGE_UNKNOWN_SENDER);
+		return;
+	}
 	if (type != BUS_PONG)
 		handshake_learn_own_ip(c, event->own_ip, type == BUS_MEET);
 	if (sender == NODE_NONE && type == BUS_MEET && handshake_on_meet(c, event) == MEET_FULL)

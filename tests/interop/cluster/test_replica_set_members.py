@@ -1,4 +1,5 @@
 """Founding and joining a replica set. No lost folder and no mistake starts a second history, or erases one."""
+import contextlib
 import json
 import os
 import shutil
@@ -232,23 +233,17 @@ def test_init_needs_three_new_nodes_that_agree():
         lab.found()
 
 
-def test_of_simultaneous_inits_at_most_one_takes_writes():
-    with ReplicaSet() as lab:
-        for who in 1, 2:
+def test_of_simultaneous_inits_exactly_one_founds_the_set():
+    with ReplicaSet() as lab, contextlib.ExitStack() as stack:
+        for who in 1, 2, 3:
             await_reason(lab, who, "init")
-        with Connection(lab.address(1), WAIT_S) as one, Connection(lab.address(2), WAIT_S) as two:
-            one.send(("CLUSTER", "INIT"))
-            two.send(("CLUSTER", "INIT"))
-            founders = [who for who, client in ((1, one), (2, two)) if client.receive() == b"OK"]
-        if len(founders) == 2:
-            wait_until(lambda: lab.state(3).get("sync_waits_for") == "one_history" or lab.state(3).get("replica_set_state") == "replica",
-                       "the third node has chosen, or waits", WAIT_S)
-            loser = 2 if lab.state(3)["master_host"] != lab.address(2)[0] else 1
-            with pytest.raises(Refusal, match="LOADING"):
-                ask(lab, loser, "SET", "k", "v")
-            lab.lose_folder(loser)
-            lab.start(loser)
-        lab.settle()
+        clients = [stack.enter_context(Connection(lab.address(who), WAIT_S)) for who in (1, 2, 3)]
+        for client in clients:
+            client.send(("CLUSTER", "INIT"))
+        replies = [client.receive() for client in clients]
+        assert replies.count(b"OK") == 1, replies
+        fill(lab)
+        assert_whole(lab)
 
 
 @pytest.mark.shapes("kernel")
@@ -272,6 +267,25 @@ def test_a_stranger_waits_until_the_set_lists_it_as_another_machine():
         lab.start(3)
         wait_until(lambda: "lists other addresses" in lab.log(3), "the old machine stays out", WAIT_S)
         assert known_nodes(lab, lab.primary(1, 2, 4)) == 3
+
+
+@pytest.mark.parametrize("sender", [4, 5])
+def test_a_meet_from_another_cluster_with_the_same_password_changes_nothing(sender):
+    """Node 4 has all slots and a high epoch. Node 5 has none, and would introduce it."""
+    def refused_frames():
+        return int(fields(ask(lab, primary, "INFO", "everything"))["cluster_refused_unknown_sender"])
+
+    with ReplicaSet(count=5, own_options=lambda who: ("--replica-set", "", "--cluster-enabled", "yes") * (who > 3)) as lab:
+        lab.ask(4, "CLUSTER", "SET-CONFIG-EPOCH", 100)
+        lab.ask(4, "CLUSTER", "ADDSLOTSRANGE", 0, 16383)
+        lab.meet(4, 5)
+        lab.found()
+        primary = fill(lab)[0]
+        before = refused_frames()
+        lab.ask(sender, "CLUSTER", "MEET", *lab.address(primary))
+        wait_until(lambda: refused_frames() > before, "the MEET has arrived", WAIT_S)
+        stays(lambda: [known_nodes(lab, who) for who in (1, 2, 3)] == [3] * 3, "the set knows only its members", 1)
+        assert_whole(lab)
 
 
 def test_a_member_sends_no_password_to_a_stranger_at_a_listed_address():
