@@ -7,6 +7,7 @@
 #include "cluster/core/emit.h"
 #include "cluster/core/epoch.h"
 #include "cluster/core/view.h"
+#include "cluster/detection/detector.h"
 #include "cluster/detection/failure.h"
 #include "cluster/membership/handshake.h"
 #include "cluster/membership/lcore_ports.h"
@@ -107,6 +108,11 @@ link_on_down(struct cluster *c, bus_link link)
 	 * "Periodic work"). */
 	if (refused && n->ping_sent_ms == 0 && !node_has(n, NODE_HANDSHAKE) && c->facts->data_alive)
 		n->ping_sent_ms = c->now_ms;
+	/* Otherwise a brief refusal would become a silence as long as the shard timeout. */
+	uint64_t beat_ms = c->config.shard_timeout_ms / DETECTOR_BEATS;
+	if (beat_ms != 0 && !node_has(n, NODE_PFAIL | NODE_FAIL | NODE_HANDSHAKE))
+		n->connect_at_ms = sooner(n->connect_at_ms,
+					  n->out_created_ms + greater(beat_ms, LINK_RETRY_MS_MIN));
 	tick_by(c, n->connect_at_ms);
 }
 
@@ -241,7 +247,8 @@ ask_on_inbound(struct cluster *c, uint32_t node, struct effects *out)
 
 /* A link older than T is stuck after T/2 without an answer (RULES.md "Reconnect"). Stock nodes keep
  * it as long as the peer's own frames arrive, so a PONG lost on a half-open connection never comes,
- * and a FAIL is never cleared. We close such a link after 2T. */
+ * and a FAIL is never cleared. We close such a link after 2T. A mere attempt gets only T, because
+ * the peer's name may have had a former address. */
 static bool
 is_stuck(const struct cluster *c, const struct node *n)
 {
@@ -251,7 +258,7 @@ is_stuck(const struct cluster *c, const struct node *n)
 	uint64_t sign_ms =
 		n->ping_sent_ms > n->data_received_ms ? n->ping_sent_ms : n->data_received_ms;
 	bool silent = now - sign_ms > timeout / 2 + failure_stalled_ms(c, sign_ms);
-	return silent || endangers_lease(c, n) ||
+	return silent || !n->out_up || endangers_lease(c, n) ||
 	       (now - n->ping_sent_ms > 2 * timeout && now - n->out_created_ms > 2 * timeout);
 }
 

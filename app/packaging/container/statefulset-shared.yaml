@@ -76,7 +76,7 @@ spec:
   serviceName: pollis
   replicas: 6
   podManagementPolicy: Parallel
-  minReadySeconds: 35 # CoreDNS may serve a pod's former address for 30 s
+  minReadySeconds: 10
   selector:
     matchLabels:
       app: pollis
@@ -151,6 +151,9 @@ spec:
           readinessProbe:
             exec:
               command: [/usr/share/pollis/container/probe, ready]
+            # A replica can take over only when its peers reach it. CoreDNS may give them its former
+            # address for 30 s, which they try for 15 s. A drain ignores minReadySeconds.
+            initialDelaySeconds: 50
             periodSeconds: 5
             timeoutSeconds: 10
           volumeMounts:

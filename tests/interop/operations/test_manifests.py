@@ -91,6 +91,11 @@ def test_a_cluster_finds_itself_after_all_pods_have_restarted_at_new_addresses(t
         wait_until(lambda: sum(map(lab.is_in_sync, lab.members)) == 3, "each shard has its replica")
 
 
+def test_a_drain_waits_until_the_peers_reach_a_moved_pod():
+    probe = Manifest("statefulset-shared.yaml").container["readinessProbe"]
+    check(probe["initialDelaySeconds"] > 30 + 15, "it outlasts the DNS cache and one attempt to connect")
+
+
 def test_pods_with_virtual_functions_have_addresses_of_their_own_that_do_not_change():
     manifest = Manifest("statefulset.yaml")
     for index, host in (0, 10), (5, 15), (10, 110), (99, 199):

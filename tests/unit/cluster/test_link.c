@@ -78,6 +78,34 @@ START_TEST(a_failed_call_is_silence_and_is_repeated_in_time)
 }
 END_TEST
 
+START_TEST(a_refused_call_is_repeated_within_the_shard_timeout)
+{
+	struct pair p = pair_new();
+	p.h->c->config.node_timeout_ms = 15000;
+	p.h->c->config.shard_timeout_ms = 1200;
+	view_set_out(p.h->c, p.b, 0);
+	node_fixture_tick(p.h, 100);
+	node_fixture_step(p.h,
+			  &(struct cluster_event){.kind = CLUSTER_LINK_DOWN, .link = p.n->out});
+	ck_assert_uint_eq(p.n->connect_at_ms, p.h->facts.now_ms + 200);
+	node_fixture_free(p.h);
+}
+END_TEST
+
+START_TEST(a_call_that_hangs_ends_although_the_peer_is_heard)
+{
+	struct pair p = pair_new();
+	view_set_out(p.h->c, p.b, 0);
+	node_fixture_tick(p.h, 100);
+	bus_link hanging = p.n->out;
+	p.n->out_created_ms = p.h->facts.now_ms - HAND_T;
+	p.n->ping_sent_ms = p.n->data_received_ms = p.h->facts.now_ms;
+	node_fixture_tick(p.h, 100);
+	ck_assert_uint_ne(p.n->out, hanging);
+	node_fixture_free(p.h);
+}
+END_TEST
+
 START_TEST(a_link_that_ends_leaves_its_ping_waiting)
 {
 	struct pair p = pair_new();
@@ -385,6 +413,8 @@ main(void)
 		a_peer_whose_new_role_seems_old_is_asked_again,
 		with_fast_suspicion_few_voters_ping_each_other_more_often,
 		a_failed_call_is_silence_and_is_repeated_in_time,
+		a_refused_call_is_repeated_within_the_shard_timeout,
+		a_call_that_hangs_ends_although_the_peer_is_heard,
 		a_link_that_ends_leaves_its_ping_waiting, events_of_forgotten_links_change_nothing,
 		the_first_frame_binds_a_link_and_a_second_replaces_it,
 		who_calls_again_is_called_at_once, who_calls_again_ends_a_call_that_hangs,
