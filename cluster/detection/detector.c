@@ -460,7 +460,8 @@ judge_suspicion(const struct cluster *c, const struct node *replica, uint64_t te
 	return judge_past(c, primary, term, since_ms);
 }
 
-/* A primary to which we have no link is silent without a probe. */
+/* A primary to which we have no link is silent without a probe. Our own stalls can make a probe
+ * last longer than DETECTOR_RENEW_MS, so it would never end if each RENEW began it anew. */
 static enum detector_refusal
 on_suspect(struct cluster *c, const struct received *m, struct effects *out)
 {
@@ -476,7 +477,9 @@ on_suspect(struct cluster *c, const struct received *m, struct effects *out)
 		return refusal;
 	replica->testimony.question = *question;
 	replica->testimony.since_ms = since_ms;
-	replica->testimony.probed_ms = c->detector.probe_at_ms = c->now_ms;
+	if (since_ms == 0 || replica->testimony.probed_ms == 0 || node_votes(&c->nodes[0]))
+		replica->testimony.probed_ms = c->now_ms;
+	c->detector.probe_at_ms = c->now_ms;
 	struct beat probe = {0, c->now_ms, question->timeout_ms};
 	emit_may_be_lost(tell(c, replica->primary, MODULE_BEAT, &probe, out));
 	return DETECTOR_TAKEN;

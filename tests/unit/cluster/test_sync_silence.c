@@ -208,9 +208,9 @@ START_TEST(a_pair_does_not_wait_for_a_spare_that_has_its_data)
 }
 END_TEST
 
-/* Returns whether we confirm. age_ms: that of the silence in a RENEW; 0: it is a SUSPECT. */
-static bool
-confirms(uint64_t age_ms, bool primary_answers)
+/* age_ms: that of the silence in a RENEW; 0: it is a SUSPECT. */
+static void
+be_asked(uint64_t age_ms)
 {
 	uint8_t payload[DETECTOR_BEAT_LEN + sizeof(uint64_t)];
 	store_be64(payload, TERM);
@@ -220,6 +220,12 @@ confirms(uint64_t age_ms, bool primary_answers)
 	node_fixture_module(
 		h, sibling, age_ms != 0 ? MODULE_RENEW : MODULE_SUSPECT,
 		(struct span){payload, age_ms != 0 ? sizeof(payload) : DETECTOR_BEAT_LEN});
+}
+
+static bool
+confirms(uint64_t age_ms, bool primary_answers)
+{
+	be_asked(age_ms);
 	if (primary_answers)
 		say(primary, MODULE_ECHO, node_fixture_beat(h, primary, MODULE_BEAT));
 	node_fixture_tick(h, PROBE);
@@ -240,6 +246,21 @@ START_TEST(a_node_without_a_vote_probes_for_a_synchronous_replica)
 }
 END_TEST
 
+START_TEST(a_renewal_does_not_restart_a_probe_that_a_stall_has_prolonged)
+{
+	be_replica();
+	node_fixture_make_quick(h);
+	be_asked(0);
+	cluster_stalled(h->c, h->facts.now_ms, h->facts.now_ms + DETECTOR_RENEW_MS);
+	node_fixture_tick(h, DETECTOR_RENEW_MS + 1);
+	ck_assert_ptr_null(node_fixture_told(h, sibling, MODULE_CONFIRM));
+	h->facts.now_ms += PROBE - 2;
+	be_asked(DETECTOR_RENEW_MS);
+	node_fixture_tick(h, 1);
+	ck_assert_ptr_nonnull(node_fixture_told(h, sibling, MODULE_CONFIRM));
+}
+END_TEST
+
 int
 main(void)
 {
@@ -252,5 +273,6 @@ main(void)
 			 a_stall_of_our_own_is_no_silence,
 			 while_the_other_replica_is_not_ready_nobody_confirms_for_2_s,
 			 a_pair_does_not_wait_for_a_spare_that_has_its_data,
-			 a_node_without_a_vote_probes_for_a_synchronous_replica);
+			 a_node_without_a_vote_probes_for_a_synchronous_replica,
+			 a_renewal_does_not_restart_a_probe_that_a_stall_has_prolonged);
 }
