@@ -10,8 +10,9 @@
 #include "proto/base/number.h"
 #include "proto/resp/writer.h"
 
-#define INFO_MAX  2048
-#define SHOWN_MAX 128 /* bytes of a client's word in an error */
+#define INFO_MAX    2048
+#define SHOWN_MAX   128            /* bytes of a client's word in an error */
+#define REQUEST_MAX ((size_t)8192) /* bytes; no limit of the node counts this port's memory */
 
 struct request {
 	struct sentinel_session *session;
@@ -421,11 +422,16 @@ parse(struct sentinel_session *s, struct allocator *a, struct resp_writer *w)
 		s->parsed = 0;
 		return SENTINEL_NEEDS_INPUT;
 	}
-	enum resp_status status =
-		resp_parse(&s->parser, &limits, s->input.at + s->parsed, s->input.len - s->parsed,
-			   s->argv, SENTINEL_ARGS_MAX, &command);
-	if (status == RESP_MORE)
+	size_t len = s->input.len - s->parsed;
+	len = len < REQUEST_MAX ? len : REQUEST_MAX;
+	enum resp_status status = resp_parse(&s->parser, &limits, s->input.at + s->parsed, len,
+					     s->argv, SENTINEL_ARGS_MAX, &command);
+	if (status == RESP_MORE && len < REQUEST_MAX)
 		return SENTINEL_NEEDS_INPUT;
+	if (status == RESP_MORE) {
+		resp_error(w, "ERR Protocol error: too big request for the sentinel port");
+		return SENTINEL_CLOSES;
+	}
 	if (status != RESP_OK) {
 		resp_status_text(&s->parser, status == RESP_WIDE ? RESP_BAD_MBULK_UNAUTH : status,
 				 text);

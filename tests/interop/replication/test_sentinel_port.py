@@ -5,6 +5,7 @@ import select
 import signal
 import socket
 import threading
+import time
 
 import pytest
 
@@ -259,6 +260,20 @@ def test_failover_needs_a_user_who_may_run_cluster_failover():
         wait_until(lambda: lab.settle()[0] != replica, "the primary that was asked hands over")
 
 
+def test_a_replica_ignores_a_failover_that_was_ordered_while_it_was_frozen():
+    with SentinelSet() as lab:
+        primary = lab.ready()
+        successor = min(set(MEMBERS) - {primary}, key=lambda who: lab.ask(who, "CLUSTER", "MYID"))
+        with lab.connect_sentinel(primary) as operator:
+            operator.call("AUTH", PASSWORD)
+            lab.strike("stop", successor)
+            assert operator.call("SENTINEL", "FAILOVER", NAME) == b"OK"
+        time.sleep(6)  # longer than a manual failover may take
+        lab.recover("stop", successor)
+        lab.ready()
+        assert "Manual failover user request accepted" not in lab.log(successor)
+
+
 def test_protected_mode_refuses_a_failover_without_a_password():
     with SentinelSet(password=None) as lab:
         _, replica, _ = lab.settle()
@@ -307,7 +322,8 @@ def test_bad_and_greedy_clients_get_errors_and_delay_nobody():
         def connect():
             return stack.enter_context(lab.connect_sentinel(1))
 
-        for sent, error in ((b"*11\r\n", "unauthenticated multibulk length"), (b"*1\r\n$16385\r\n", "unauthenticated bulk length"),
+        for sent, error in ((b"*1\r\n$9000\r\n".ljust(8192), "too big request"),
+                            (b"*11\r\n", "unauthenticated multibulk length"), (b"*1\r\n$16385\r\n", "unauthenticated bulk length"),
                             (b"PING" + 10 * b" a" + b"\r\n", "unauthenticated multibulk length"), (b'PING "a\r\n', "unbalanced quotes")):
             connection = connect()
             connection.socket.sendall(sent)
