@@ -786,7 +786,7 @@ const struct risk risk_table[] = {
 	{"files_kept", RISK_WARNING, files_kept, ANY_NODE, 0, "PollisFilesKept", 900,
 	 "A node has set a file aside, which may have the last copy of some keys",
 	 "Check that the cluster has those keys, or else recover them as slot-migration.md and "
-	 "append-only.md describe. Then move the file out of dir."},
+	 "durability.md describe. Then move the file out of dir."},
 	{"nodes_ignored", RISK_WARNING, nodes_ignored, CLUSTER, 0, "PollisNodesIgnored", 300,
 	 "A node ignores members beyond cluster-nodes-max",
 	 "Restart it with a greater value, or remove nodes with CLUSTER FORGET."},
