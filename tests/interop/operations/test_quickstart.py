@@ -120,12 +120,17 @@ def test_the_readme_from_the_cluster_to_the_failover(host):
 
 @pytest.mark.long
 @pytest.mark.alone  # on a busy machine, a timeout of 100 ms causes other failovers
-def test_one_shard_survives_a_frozen_primary(host):
+@pytest.mark.parametrize("option", ["--replica-set", "--one-shard"])
+def test_one_shard_survives_a_frozen_primary(host, option):
     blocks = code_blocks("start/one-shard.md")["Trying it on one machine"]
     start, freeze, stop = (shlex.split(line, comments=True) for line in blocks[0].splitlines())
-    check("hello" in output(host, *start), "the shard serves")
+    check(start == ["scripts/quickstart", "--replica-set"], str(start))
+    text = output(host, start[0], option)
+    check("\nhello\n" in text and (option not in start or "shop\n10.78.0.11\n6379\n" in text), text)
     text = output(host, *freeze)
     check("cause confirmed_silence" in text and re.search(r"gap of [\d.]+ ms.*\n.*lost: 0 of [1-9]", text), text)
+    text = wait_until(lambda: output(host, "scripts/cluster", "--failover"), "the shard is whole again", tolerate=(AssertionError,))
+    check(re.search(r"lost: 0 of [1-9]", text), text)
     output(host, *stop)
     check(set(os.listdir("/run/netns")) == {host.name, host.peer.name}, "the namespace is gone")
 

@@ -50,7 +50,10 @@ class Seen(NamedTuple):
 
 
 def view_of(address: Address) -> dict[str, Seen]:
-    rows = [line.split() for line in ask(address, "CLUSTER", "NODES").decode().splitlines()]
+    with Connection(address, 20) as link:
+        with contextlib.suppress(Refusal):  # a replica set needs it, and older servers lack it
+            link.call("CLIENT", "CAPA", "cluster")
+        rows = [line.split() for line in link.call("CLUSTER", "NODES").decode().splitlines()]
     ends = [row[1].split("@")[0].rpartition(":") for row in rows]
     return {row[0]: Seen((ip, int(port)), frozenset(row[2].split(",")) - {"myself"}, row[3],
                          tuple(row[8:]), row[7] == "connected")
@@ -80,6 +83,8 @@ def ready_shard(primary: Address) -> Shard | None:
     for address in replicas:
         info = fields(ask(address, "INFO", "replication"))
         if info.get("master_link_status") != "up" or info.get("sync_whole") == "0":
+            return None
+        if info.get("replica_set_state", "replica") != "replica":
             return None
         if len(ask(address, "CLUSTER", "LINKS")) < 2 * (len(view) - 1):
             return None
