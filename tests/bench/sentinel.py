@@ -11,6 +11,9 @@ and all libraries write during the same one, each with a pause of 5 ms between i
   connect  a connect timeout of 100 ms; redis-py also tries each sentinel only once
   both     that, and a timeout of 500 ms for replies
 
+  sentinel the library asks the sentinels
+  haproxy  it knows only the address of HAProxy, which has app/packaging/haproxy.cfg
+
 The host that fails is the first in each client's list of sentinels, which is the worst place.
 A library hangs if it has not written 8 s after the other sentinels have named a new primary.
 The limit applies to kill on kernel sockets, with default timeouts.
@@ -30,6 +33,7 @@ from collections.abc import Callable, Iterator, Mapping, Sequence
 from typing import NamedTuple
 
 from lab import Missing, Processes, Wires, became, drivers, stock, wait_until
+from lab.haproxy import haproxy
 from lab.measure.header import print_header, say_verdict
 from lab.network import isolate
 from lab.sentinel_clients import LIBRARIES, Settings, Writer, program
@@ -48,10 +52,16 @@ def by_sentinels(lab: WithSentinels) -> Iterator[Settings]:
     yield Settings(lab.sentinels())
 
 
+@contextlib.contextmanager
+def by_haproxy(lab: WithSentinels) -> Iterator[Settings]:
+    with haproxy(lab) as address:
+        yield Settings([address], name="")
+
+
 # A route starts what clients need to reach the primary of a set, and yields their settings. Valkey's
 # clients always use its sentinels.
 Route = Callable[[WithSentinels], contextlib.AbstractContextManager[Settings]]
-ROUTES: dict[str, Route] = {"sentinel": by_sentinels}
+ROUTES: dict[str, Route] = {"sentinel": by_sentinels, "haproxy": by_haproxy}
 
 
 class Case(NamedTuple):
@@ -70,11 +80,11 @@ class Result(NamedTuple):
 Results = dict[tuple[Case, str, str], list[Result]]  # also by timeouts and library
 
 
-def deployment(server: str) -> WithSentinels:
+def deployment(server: str, *options: str) -> WithSentinels:
     if server == VALKEY:
-        return StockSentinels()
+        return StockSentinels(*options)
     os.environ["POLLIS_SHAPE"] = SHAPES[server]
-    return SentinelSet("--maxclients", "256", network=Wires)
+    return SentinelSet("--maxclients", "256", *options, network=Wires)
 
 
 def result_of(writer: Writer, struck_s: float, named_s: float) -> Result:

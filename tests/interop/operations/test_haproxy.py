@@ -1,0 +1,53 @@
+"""app/packaging/haproxy.cfg follows the primary of a replica set."""
+import contextlib
+import signal
+
+import pytest
+
+from lab import Connection, Down, Refusal, Wires, fields, wait_until
+from lab.background import Background, running
+from lab.haproxy import await_route, haproxy
+from lab.sentinels import SentinelSet
+
+pytestmark = [pytest.mark.long, pytest.mark.shapes("kernel")]
+
+NEVER_S = 240  # no test waits so long
+
+
+class Incrementer(Background):
+    """Has no timeout that could help it, and connects again after any error."""
+
+    def __init__(self, address):
+        super().__init__("through HAProxy", 0.005)
+        self.address, self.value = address, 0
+
+    def turn(self):
+        with contextlib.suppress(Down, Refusal), Connection(self.address, NEVER_S) as connection:
+            while not self.stopping:
+                value = connection.call("INCR", "counter")
+                assert value > self.value, f"{value} after {self.value}"
+                self.value = value
+                connection.call("BLPOP", "nothing", 0.01)
+
+
+def test_clients_without_timeouts_follow_each_kind_of_failover():
+    def hand_over(primary):
+        lab.ask(next(who for who in lab.members if who != primary), "CLUSTER", "FAILOVER")
+
+    with SentinelSet("--shutdown-on-sigterm", "failover", network=Wires) as lab, haproxy(lab) as address:
+        writer = Incrementer(address)
+        with running(writer):
+            for strike, recover in ((lab.kill, lab.start), (lab.freeze_host, lab.thaw_host), (hand_over, lambda _: None),
+                                    (lambda who: lab.kill(who, signal.SIGTERM), lab.start)):
+                old = lab.ready()
+                await_route(address, fields(lab.ask(old, "INFO", "server"))["run_id"])
+                with Connection(address, NEVER_S) as subscriber:
+                    subscriber.call("SUBSCRIBE", "news")
+                    strike(old)
+                    with pytest.raises(Down, match="closed|reset"):
+                        subscriber.receive()
+                new = lab.await_named(*(who for who in lab.members if who != old))
+                before = writer.value
+                wait_until(lambda: writer.value > before + 5 or writer.error, "the client writes again", 60)
+                await_route(address, fields(lab.ask(new, "INFO", "server"))["run_id"])
+                recover(old)
