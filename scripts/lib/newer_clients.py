@@ -1,5 +1,5 @@
 """Unpacks client libraries from a newer Debian: go-redis with a compiler, of which Debian 12 has only
-version 5, and Ruby's redis-client, which it lacks.
+version 5, Ruby's redis-client, which it lacks, and Sidekiq 7, which uses that.
 
 scripts/install-deps --long runs this file. Nothing is installed on the machine.
 """
@@ -13,6 +13,8 @@ COMPILER, LIBRARY = CACHE / "go", CACHE / "go-redis"
 # The package's other dependencies take 2 GB, and only its extras need them.
 PACKAGES = ("golang-github-redis-go-redis-dev", "golang-github-dgryski-go-rendezvous-dev",
             "golang-github-cespare-xxhash-v2-dev")
+SIDEKIQ_SUITE = "trixie"  # Sidekiq 8 needs a newer Ruby than Debian 12 has
+SIDEKIQ = ("ruby-sidekiq", "ruby-redis-client", "ruby-connection-pool", "ruby-concurrent", "ruby-rack")
 
 
 def main() -> None:
@@ -22,6 +24,7 @@ def main() -> None:
         archive.unpacked(COMPILER.name, ["golang-go"], dependencies=True)
         archive.unpacked(LIBRARY.name, PACKAGES, dependencies=False)
         archive.unpacked("redis-client", ["ruby-redis-client"], dependencies=False)
+        Archive(SIDEKIQ_SUITE, architecture).unpacked("sidekiq", SIDEKIQ, dependencies=False)
     except Unavailable as error:
         sys.exit(f"client libraries: {error}")
 

@@ -23,16 +23,16 @@ def require_library(package: str, *probe: str) -> None:
 
 
 def node_program(source: str) -> list[str]:
-    """The command that runs a source file. Like the next five, it raises Missing."""
+    """The command that runs a source file. Like the next six, it raises Missing."""
     return ["env", f"NODE_PATH={npm_modules()}/node_modules", "node", f"{SOURCES}/{source}"]
 
 
-def python_program(source: str) -> list[str]:
-    """It runs with a current redis-py, since Debian's has no client-side cache."""
-    python = os.path.join(CACHE, "stock", "redis-py", "bin", "python")
+def python_program(source: str, environment: str = "redis-py", option: str = "-I") -> list[str]:
+    """It runs with current packages of conda-forge, since Debian's redis-py has no client-side cache."""
+    python = os.path.join(CACHE, "stock", environment, "bin", "python")
     if not os.path.exists(python):
-        raise Missing("redis-py of conda-forge not found: run scripts/install-deps --all")
-    return [python, "-I", f"{SOURCES}/{source}"]
+        raise Missing(f"{environment} of conda-forge not found: run scripts/install-deps")
+    return [python, option, f"{SOURCES}/{source}"]
 
 
 def php_program(source: str) -> list[str]:
@@ -52,6 +52,15 @@ def redis_client_program(source: str) -> list[str]:
     if not (root / "packages").exists():
         raise Missing("Ruby's redis-client not found: run scripts/install-deps --long")
     return ["ruby", *(f"-I{folder}" for folder in root.glob("usr/**/gems/redis-client-*/lib")), f"{SOURCES}/{source}"]
+
+
+def sidekiq_program(source: str) -> list[str]:
+    """It runs with Sidekiq 7, which scripts/lib/newer_clients.py has unpacked."""
+    require("ruby")
+    root = pathlib.Path(CACHE, "platforms", "sidekiq")
+    if not (root / "packages").exists():
+        raise Missing("Sidekiq 7 not found: run scripts/install-deps --long")
+    return ["env", f"GEM_PATH={root}/usr/share/rubygems-integration/all", "ruby", f"{SOURCES}/{source}"]
 
 
 def go_program(source: str, folder: str) -> list[str]:

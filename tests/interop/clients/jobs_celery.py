@@ -1,0 +1,12 @@
+"""jobs_celery.py [QUEUE]: a worker of Celery, or the producer. See lab/job_queues.py."""
+import runpy
+import sys
+
+import jobs
+
+app = runpy.run_path("settings")["app"]
+run = app.task(name="run")(jobs.run)
+if queues := sys.argv[1:]:
+    app.worker_main(["worker", "--concurrency", "1", "--queues", *queues, "--hostname", *queues])
+else:
+    jobs.produce(lambda queue, token: run.apply_async((token,), queue=queue))

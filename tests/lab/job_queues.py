@@ -1,0 +1,118 @@
+"""Celery, RQ, Sidekiq and BullMQ with the settings of one-shard.md, each with three workers.
+
+    blocked   its queue is empty, so it waits in a blocking pop
+    idle      it runs a job that lasts while the file "hold" exists, so its connections are silent
+    busy      it gets short jobs all the time
+
+The programs are tests/interop/clients/jobs_*. They run in a folder that has the manual's code block
+as "settings". With the name of a queue, a program is its worker, and appends "began TOKEN" and
+"ran TOKEN" to "notes". Without one, it adds a job for each line "QUEUE TOKEN" of its input, and
+answers "added" or "refused ERROR".
+"""
+from __future__ import annotations
+
+import collections
+import itertools
+import os
+import pathlib
+import re
+import signal
+import subprocess
+import threading
+from collections.abc import Sequence
+
+from lab.background import Background
+from lab.client_programs import node_program, python_program, sidekiq_program
+from lab.manual import code_blocks
+from lab.process import Processes
+from lab.replica_set import PASSWORD
+
+FRAMEWORKS = ("Celery", "RQ", "Sidekiq", "BullMQ")
+WORKERS = ("blocked", "idle", "busy")
+TOKEN = re.compile(rb"[a-z]+-(?:blocked|idle|busy)-\d{6}")
+BACKLOG_MAX = 4
+
+
+def program(framework: str) -> list[str]:
+    """Raises Missing."""
+    source = f"jobs_{framework.lower()}"
+    if framework == "Sidekiq":
+        return sidekiq_program(f"{source}.rb")
+    if framework == "BullMQ":
+        return node_program(f"{source}.js")
+    return python_program(f"{source}.py", "job-queues", "-B")
+
+
+def settings(framework: str, hosts: Sequence[str]) -> str:
+    (block,) = code_blocks("start/one-shard.md")[framework]
+    return re.sub(r"192\.0\.2\.1(\d)", lambda match: hosts[int(match[1]) - 1], block).replace("a-long-random-password", PASSWORD)
+
+
+def tokens_in(*files: pathlib.Path) -> set[str]:
+    """The jobs that a server's files mention. It needs rdbcompression no."""
+    return {token.decode() for file in files for token in TOKEN.findall(file.read_bytes())}
+
+
+class Application(Background):
+    """One framework's workers and producer. As a thread, it feeds the busy worker."""
+
+    def __init__(self, programs: Processes, framework: str, hosts: Sequence[str]) -> None:
+        super().__init__(framework, pause_s=0.05)
+        self.programs, self.folder = programs, pathlib.Path(programs.folder, framework)
+        self.folder.mkdir()
+        (self.folder / "settings").write_text(settings(framework, hosts))
+        (self.folder / "notes").touch()
+        argv = program(framework)
+        self.workers = {kind: programs.start(f"{framework}-{kind}", [*argv, self.queue(kind)], cwd=self.folder, start_new_session=True)
+                        for kind in WORKERS}
+        self.producer = programs.start(framework, argv, cwd=self.folder, stdin=subprocess.PIPE, stdout=subprocess.PIPE, text=True)
+        self.added: list[str] = []
+        self.refusals: list[str] = []
+        self.numbers, self.lock = itertools.count(), threading.Lock()
+
+    def queue(self, kind: str) -> str:
+        return f"{self.name.lower()}-{kind}"
+
+    def add(self, kind: str) -> str | None:
+        """Returns the job's token if the framework has acknowledged it."""
+        assert self.producer.stdin and self.producer.stdout
+        with self.lock:
+            token = f"{self.queue(kind)}-{next(self.numbers):06}"
+            print(self.queue(kind), token, file=self.producer.stdin, flush=True)
+            reply = self.producer.stdout.readline()
+            assert reply, f"the producer has ended: {self.programs.log(self.producer)[-2000:]}"
+            if reply != "added\n":
+                self.refusals.append(reply.strip())
+                return None
+            self.added.append(token)
+            return token
+
+    def turn(self) -> None:
+        latest = [token for token in self.added if "-busy-" in token][-BACKLOG_MAX:]
+        if not self.missing().issuperset(latest):
+            self.add("busy")
+
+    def noted(self, verb: str) -> collections.Counter[str]:
+        return collections.Counter(re.findall(rf"^{verb} (\S+)\n", (self.folder / "notes").read_text(), re.M))
+
+    def missing(self) -> set[str]:
+        """The acknowledged jobs that have not run."""
+        return set(self.added) - set(self.noted("ran"))
+
+    def hold(self) -> None:
+        (self.folder / "hold").touch()
+
+    def release(self) -> None:
+        (self.folder / "hold").unlink()
+
+    def describe(self, kind: str) -> str:
+        worker = self.workers[kind]
+        return f"{self.queue(kind)} (status {worker.poll()}): {self.programs.log(worker)[-2500:]}\nrefusals: {self.refusals[-3:]}"
+
+    def kill(self) -> None:
+        """A worker's children would outlive it, and an orderly end waits for the server."""
+        self.producer.kill()
+        for worker in self.workers.values():
+            if worker.poll() is None:
+                os.killpg(worker.pid, signal.SIGKILL)
+        (self.folder / "hold").unlink(missing_ok=True)  # RQ's jobs have process groups of their own
