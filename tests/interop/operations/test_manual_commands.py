@@ -3,10 +3,12 @@
 A test takes all blocks of a heading and names each, so a block that is added makes it fail. The
 machines are those of lab.machines, on which small scripts stand in for systemd and apt.
 """
+import contextlib
 import json
 import pathlib
 import re
 import shutil
+import threading
 import time
 import urllib.request
 
@@ -31,14 +33,16 @@ NOT_RUN = {
     "start/installing.md": {"The Debian package": "test_package.py builds and installs it",
                             "Other systems": "scripts/lab platforms does it"},
     "start/migrating.md": {"Checking for module data": "needs a Redis with all its modules, which is not packaged"},
-    "start/one-shard.md": {"Trying it on one machine": "test_quickstart.py runs them"},
+    "start/one-shard.md": {"Trying it on one machine": "test_quickstart.py runs them",
+                           **dict.fromkeys(("Celery", "RQ", "Sidekiq", "BullMQ"), "test_replica_set_jobs.py runs them")},
     "start/hardware-report.md": {"Reporting on your hardware": "test_report.py runs the tool",
                                  "Offloads, a replica and a failover": "test_report.py runs the trials"},
     "operate/dedicated-nic.md": {"Setting it up": "scripts/lab cards has PCI cards and hugepages"},
     "start/containers.md": {"Building the image": "test_image.py builds it with podman",
                             "With XDP": "test_image.py starts a container with these rights",
                             "Running one container": "test_image.py runs it with podman",
-                            "Kubernetes": "needs a kubelet", "With SR-IOV": "needs a kubelet and virtual functions"},
+                            "Kubernetes": "needs a kubelet", "A replica set": "needs a kubelet",
+                            "With SR-IOV": "needs a kubelet and virtual functions"},
     "operate/shared-interface.md": {"Cores and memory": "needs five cores and 8 GB of hugepages"},
     "operate/backup.md": {"Users and TLS": "test_backup_restore.py defines these users"},
     "operate/failover.md": {"A crash": "a picture"},
@@ -156,18 +160,18 @@ def test_a_first_cluster():
 
 
 def test_one_shard():
+    require("haproxy")
     directives, start, create = blocks("start/one-shard.md", "Setting up three machines")
-    (move,) = blocks("start/one-shard.md", "Moving the data from Sentinel")
-    with Machines(4) as (*machines, old):
+    (start_proxy,) = blocks("start/one-shard.md", "One address")
+    with Machines(4) as (*machines, desk):
         primary, *replicas = machines
         for machine in machines:
             machine.append(CONFIG, directives)
             machine.run(start)
+        wait_until(lambda: client(primary).info()["sync_waits_for"] == "init", "the nodes see each other")
         primary.run(create)
-        start_redis(old)
-        fill(old)
-        client(old).config_set("requirepass", "the-old-password")
-        assert f"db0:keys={KEYS}," in primary.run(move)
+        desk.run(f"{LOGIN}\n{start_proxy}")
+        fill(primary)
         await_keys(replicas)
         wait_until(lambda: all(client(replica).info("cluster")["cluster_longest_beat_gap_ms"] for replica in replicas),
                    "the replicas get beats")
@@ -175,7 +179,58 @@ def test_one_shard():
         winner, = wait_until(lambda: [replica for replica in replicas if role(replica) == "master"], "a failover", 40)
         fill(winner)
         assert client(winner).info("cluster")["failover_last_cause"] == "confirmed_silence"
+        desk.run(f"until [ \"$(redis-cli -p 6380 DBSIZE)\" = {KEYS} ]; do sleep 0.1; done")
         primary.run("kill -CONT $(systemctl show -p MainPID --value pollis)")
+
+
+@contextlib.contextmanager
+def writing_at(machine):
+    """Yields a function that returns the last acknowledged value of a counter. The writes end at the first error."""
+    values, connection = [], client(machine)
+
+    def write():
+        with contextlib.suppress(redis.RedisError):
+            while True:
+                values.append(connection.incr("counter"))
+                time.sleep(0.002)
+
+    writer = threading.Thread(target=write, daemon=True)
+    writer.start()
+    wait_until(lambda: values, "the first write")
+    yield lambda: values[-1]
+    writer.join()
+
+
+def test_moving_from_sentinel_and_back():
+    """The steps stop the sentinels before anything changes, so the test starts none."""
+    directives, start, _ = blocks("start/one-shard.md", "Setting up three machines")
+    follow, pause, found = blocks("start/one-shard.md", "Moving from Sentinel")
+    follow_set, promote = blocks("start/one-shard.md", "Moving back to Sentinel")
+    with Machines(4) as (*machines, old):
+        first, *replicas = machines
+        start_redis(old)
+        fill(old)
+        for machine in machines:
+            machine.append(CONFIG, re.sub("replica-set .*", "", directives) if machine is first else directives)
+            machine.run(start)
+        with writing_at(old) as acknowledged:
+            first.run(follow)
+            first.run(pause)
+            old.run("systemctl stop redis-server")
+        first.run(found)
+        await_keys(machines, KEYS + 1)
+        assert int(client(first).get("counter")) == acknowledged()
+        wait_until(lambda: all(client(machine).info()["sync_ready"] for machine in machines), "the set is ready")
+
+        start_redis(old)
+        with writing_at(first) as acknowledged:
+            old.run(follow_set)
+            for replica in replicas:
+                replica.run("systemctl stop pollis")
+            old.run(promote)
+        first.run("systemctl stop pollis")
+        await_keys([old], KEYS + 1)
+        assert client(old).incr("counter") - acknowledged() in (1, 2)  # the last write may have had no reply
 
 
 def start_redis(machine, *directives):
