@@ -22,6 +22,7 @@ BENCHMARKS = {
     "incident": Benchmark("incident", "after a crash or restart: the gap of each library, and the time without a copy", "release", "--long"),
     "instructions": Benchmark("instructions", "instructions per request, against the recorded counts", "count"),
     "interface": Benchmark("interface", "a node on a shared interface"),
+    "job-rate": Benchmark("job_rate", "BullMQ's jobs per second on a replica set, beside Valkey", "release", "--all"),
     "latency": Benchmark("tail.cli", "the latency of GET beside pipelines and jobs", "release"),
     "lcores": Benchmark("lcores", "two data lcores against one"),
     "limits": Benchmark("limits", "latency and CPU use against fixed limits", "release", "--test"),

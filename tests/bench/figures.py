@@ -260,6 +260,14 @@ def lossless(text: str) -> Section:
     return Section(table)
 
 
+def job_rate(text: str) -> Section:
+    rows_of(r"^aim (met|missed): ", text)
+    rates = {(r[1], r[2]): (rounded(int(r[3])), r[4]) for r in rows_of(r"^(\w+) +(\w+) +(\d+) +([\d.]+)  ", text)}
+    return Section([["`appendfsync`", f"{peers(text)[0]}, asynchronous", "Pollis on taps", "On kernel sockets"],
+                    *([policy, rates[policy, "valkey"][0], *("{} ({}×)".format(*rates[policy, shape]) for shape in ("taps", "kernel"))]
+                      for policy in ("always", "everysec"))])
+
+
 def memory(text: str) -> Section:
     rows_of(r"^worst: ", text)
     rows = rows_of(r"^(\d+) keys: pollis ([\d.]+) bytes per key +\w+-server ([\d.]+)", text)
