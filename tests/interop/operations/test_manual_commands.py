@@ -125,7 +125,7 @@ def sync_shard(machines):
 
 
 def standalone_shard(machines):
-    follow, _ = blocks("operate/sentinel.md", "Setting it up")
+    follow, _ = blocks("operate/sentinel.md", "Standalone nodes")
     for machine in machines:
         start_node(machine)
     for replica in machines[1:]:
@@ -502,7 +502,7 @@ def test_changing_the_ca():
 
 def test_sentinel():
     require("redis-sentinel")
-    _, start_sentinel = blocks("operate/sentinel.md", "Setting it up")
+    _, start_sentinel = blocks("operate/sentinel.md", "Standalone nodes")
     ask, fail_over = blocks("operate/sentinel.md", "Using it")
     with Machines(3) as machines:
         standalone_shard(machines)
