@@ -12,6 +12,7 @@ answers "added" or "refused ERROR".
 from __future__ import annotations
 
 import collections
+import contextlib
 import itertools
 import os
 import pathlib
@@ -112,7 +113,7 @@ class Application(Background):
     def kill(self) -> None:
         """A worker's children would outlive it, and an orderly end waits for the server."""
         self.producer.kill()
-        for worker in self.workers.values():
-            if worker.poll() is None:
-                os.killpg(worker.pid, signal.SIGKILL)
-        (self.folder / "hold").unlink(missing_ok=True)  # RQ's jobs have process groups of their own
+        sessions = ",".join(str(worker.pid) for worker in self.workers.values())  # RQ's jobs leave the process group
+        for pid in subprocess.run(["pgrep", "--session", sessions], capture_output=True, check=False).stdout.split():
+            with contextlib.suppress(ProcessLookupError):
+                os.kill(int(pid), signal.SIGKILL)
