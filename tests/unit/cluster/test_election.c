@@ -419,6 +419,7 @@ START_TEST(a_voter_that_could_not_be_reached_is_asked_when_it_can)
 {
 	struct bid b = bid_new();
 	b.h->c->nodes[b.d].out_up = false;
+	b.h->c->nodes[b.d].out_created_ms = b.h->facts.now_ms;
 	ask_now(&b);
 	ck_assert_uint_eq(node_fixture_sent_count(b.h, BUS_AUTH_REQUEST), 3);
 	struct cluster_event up = {.kind = CLUSTER_LINK_UP, .link = b.h->c->nodes[b.d].out};

@@ -223,6 +223,27 @@ START_TEST(only_meet_makes_a_stranger_known)
 }
 END_TEST
 
+START_TEST(a_set_meets_a_new_node_but_no_other_cluster)
+{
+	struct node_fixture *h = node_fixture_new();
+	h->c->config.is_replica_set = true;
+	memset(&stranger(h, BUS_MEET, 'x')->slots, 0xff, sizeof(h->msg.head.slots));
+	node_fixture_receive(h, 999);
+	ck_assert_int_eq(node_fixture_refused(h), MESSAGE_UNKNOWN_SENDER);
+	stranger(h, BUS_MEET, 'x');
+	h->gossip[0] = (struct bus_gossip){
+		.id = node_fixture_id('y'), .ip = "10.0.2.3", .port = 1, .cport = 2};
+	h->msg.ping.gossip_count = 1;
+	node_fixture_receive(h, 999);
+	ck_assert_int_eq(node_fixture_refused(h), MESSAGE_UNKNOWN_SENDER);
+	ck_assert_uint_eq(h->c->node_count, 1);
+	stranger(h, BUS_MEET, 'x');
+	node_fixture_receive(h, 999);
+	ck_assert_uint_eq(h->c->node_count, 2);
+	node_fixture_free(h);
+}
+END_TEST
+
 START_TEST(who_does_not_know_its_address_is_where_its_frames_come_from)
 {
 	struct node_fixture *h = node_fixture_new();
@@ -460,7 +481,7 @@ main(void)
 		meet_outlasts_two_lost_syns, a_handshake_does_not_expire_while_we_are_silent,
 		an_answer_in_the_name_of_a_handshake_ends_that_handshake,
 		whom_we_know_already_is_not_added_twice, we_do_not_meet_ourselves,
-		only_meet_makes_a_stranger_known,
+		only_meet_makes_a_stranger_known, a_set_meets_a_new_node_but_no_other_cluster,
 		who_does_not_know_its_address_is_where_its_frames_come_from,
 		an_address_follows_what_its_node_says_on_its_own_link,
 		another_id_behind_an_address_makes_it_unknown,
