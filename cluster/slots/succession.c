@@ -23,13 +23,23 @@ succession_was_away(const struct cluster *c)
 	return may_have_missed_news(c) || !c->facts->data_alive;
 }
 
+/* If we crashed soon after our election, nodes.conf still lists the old primary as one. */
+static bool
+may_follow_us(const struct cluster *c, uint32_t node)
+{
+	const struct node *n = &c->nodes[node];
+	return n->primary == 0 || (view_same_shard(c, 0, node) && !node_votes(n));
+}
+
 bool
 succession_lacks_replica(const struct cluster *c, bool even_failed)
 {
-	for (const struct node *n = c->nodes + 1; n < c->nodes + c->high && !c->consent.on; n++)
-		if (n->in_use && n->primary == 0 && n->is_unheard &&
+	for (uint32_t i = 1; i < c->high && !c->consent.on; i++) {
+		const struct node *n = &c->nodes[i];
+		if (n->in_use && n->is_unheard && may_follow_us(c, i) &&
 		    (even_failed || !node_has(n, NODE_FAIL)))
 			return true;
+	}
 	return false;
 }
 

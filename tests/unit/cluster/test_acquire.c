@@ -282,6 +282,28 @@ START_TEST(a_late_claim_waits_for_the_replicas_and_spares_a_third_shard)
 }
 END_TEST
 
+START_TEST(an_old_job_takes_no_epoch_while_our_predecessor_is_unheard)
+{
+	struct acquire_request request = {.kind = ACQUIRE_BACK,
+					  .source = node_fixture_id('b'),
+					  .until_ms = UINT64_MAX,
+					  .is_inherited = true};
+	slot_bitmap_set(&request.slots, 0, true);
+	begin();
+	struct node *old = &h->c->nodes[node_fixture_add(h, 'p', NODE_PRIMARY)];
+	old->shard_id = h->c->nodes[0].shard_id = node_fixture_id('f');
+	old->is_unheard = true;
+	node_fixture_step(h, &(struct cluster_event){.kind = CLUSTER_ACQUIRE, .acquire = &request});
+	for (unsigned round = 0; round < 50 && h->c->acquire.state != ACQUIRE_TAKEN; round++) {
+		answer_later(source);
+		answer_later(other);
+		node_fixture_saved(h);
+	}
+	ck_assert_int_eq(h->c->acquire.state, ACQUIRE_TAKEN);
+	ck_assert_uint_eq(h->c->nodes[0].config_epoch, 'm');
+}
+END_TEST
+
 START_TEST(a_replica_hears_of_skipped_epochs_before_they_are_used)
 {
 	begin();
@@ -433,6 +455,7 @@ main(void)
 			 a_primary_follows_its_successor_when_its_last_slots_are_withdrawn,
 			 each_takeover_has_an_epoch_of_its_own,
 			 repeated_claims_do_not_raise_the_epoch_in_equal_steps,
+			 an_old_job_takes_no_epoch_while_our_predecessor_is_unheard,
 			 a_replica_hears_of_skipped_epochs_before_they_are_used,
 			 the_new_epoch_is_above_one_that_the_source_has_told,
 			 a_refusal_claims_nothing,
