@@ -80,7 +80,7 @@ INCLUDES = {
     "app/node/sentinel/": PROTO + ("cluster/",) + DB + ("app/net/tcp/", "app/node/cluster/"),
     "app/node/wire/": PROTO + ("app/sys/threads/", "app/net/port/", "app/net/tcp/"),
     "app/node/loop/": PROTO + ("cluster/",) + DB + ("app/sys/", "app/net/", "app/data/", "app/node/requests/", "app/node/cluster/",
-                                                      "app/node/sentinel/", "app/node/wire/"),
+                                                    "app/node/sentinel/", "app/node/wire/"),
     "app/node/keeper/": PROTO + ("app/db/exec/", "app/sys/", "app/net/", "app/data/", "app/node/cluster/", "app/node/loop/"),
 
     "app/bench/": PROTO + ("app/db/store/",) + SYS + ("app/sys/start/eal.h", "app/net/port/", "app/net/tcp/", "app/net/tls/"),

@@ -144,8 +144,8 @@ def print_table(case: Case, timeouts: str, libraries: Sequence[str], results: Re
 def parse_arguments() -> argparse.Namespace:
     parser = argparse.ArgumentParser(description=__doc__, formatter_class=argparse.RawDescriptionHelpFormatter)
     parser.add_argument("--rounds", type=int, default=5, help="the median counts (default 5)")
-    for option, choices in (("faults", FAULTS), ("servers", SHAPES), ("routes", ROUTES), ("libraries", LIBRARIES)):
-        parser.add_argument(f"--{option}", nargs="+", choices=choices, default=list(choices), help="by default all")
+    for option, choices in (("faults", [*FAULTS]), ("servers", [*SHAPES]), ("routes", [*ROUTES]), ("libraries", [*LIBRARIES])):
+        parser.add_argument(f"--{option}", nargs="+", choices=choices, default=choices, help="by default all")
     return parser.parse_args()
 
 

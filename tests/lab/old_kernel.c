@@ -1,7 +1,8 @@
 /* tests/lab/old_kernel.c - a preloaded library that hides TCP_RTO_MAX_MS, which Linux has had only
  * since 6.15. */
 #include <errno.h>
-#include <netinet/in.h>
+#include <linux/in.h>
+#include <sys/socket.h>
 #include <sys/syscall.h>
 #include <unistd.h>
 

@@ -161,7 +161,7 @@ class StockSentinels(WithSentinels):
                           f"sentinel auth-pass {NAME} {PASSWORD}\n"
                           f"sentinel down-after-milliseconds {NAME} {DOWN_AFTER_MS}\n"
                           f"sentinel failover-timeout {NAME} 5000\n", encoding="ascii")
-        argv = ["ip", "netns", "exec", self.network.namespace(who).name, self.versions[who].server, str(config), "--sentinel"]
+        argv = ["ip", "netns", "exec", self.network.namespace(who).name, self.versions[str(who)].server, str(config), "--sentinel"]
         self.watchers[who] = process.start_server(argv, self.path(who, "sentinel.log"), self.environment)
 
     def freeze_host(self, who: Who) -> None:

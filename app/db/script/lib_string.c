@@ -1,4 +1,4 @@
-/* app/db/script/lib_string.c - string.lower, string.upper, and string.gmatch where it splits a text.
+/* app/db/script/lib_string.c - string.lower, string.upper, and a string.gmatch that splits.
  *
  * Lua's own functions call libc for each byte. The locale is always "C", so these need not.
  */

@@ -9,8 +9,8 @@
  */
 #include "app/net/kernel/backoff.h"
 
-#include <netinet/in.h>
-#include <netinet/tcp.h>
+#include <linux/tcp.h>
+#include <sys/socket.h>
 
 #include "app/net/kernel/tcp_socket.h"
 #include "proto/base/elapsed.h"
@@ -24,6 +24,7 @@
 #define LEAD_MS            800
 #define GIVE_UP_MS         120000
 #define SYN_RETRIES        127 /* the most that the kernel takes */
+#define STATE_SYN_SENT     2   /* in tcpi_state */
 
 static bool
 set_option(int fd, int name, int value)
@@ -64,7 +65,7 @@ backoff_check(struct backoff *backoff, int fd, uint64_t now_us)
 {
 	struct tcp_info info = {0};
 	getsockopt(fd, IPPROTO_TCP, TCP_INFO, &info, &(socklen_t){sizeof(info)});
-	if (info.tcpi_state == TCP_SYN_SENT) {
+	if (info.tcpi_state == STATE_SYN_SENT) {
 		if (!backoff->is_limited)
 			set_option(fd, TCP_SYNCNT, SYN_RETRIES);
 		limit(backoff, fd, now_us);

@@ -65,7 +65,7 @@ struct layer_provider {
 	void (*poll)(struct layer_provider *provider);
 	/* Does the work of stack_poll_kernel(). */
 	unsigned (*turn)(struct layer_provider *provider, uint64_t now_us);
-	/* Returns how many bytes the kernel still holds. Only the layer for its sockets has this. */
+	/* Returns how many bytes the kernel still holds. Only its sockets have this. */
 	uint32_t (*unacknowledged)(const struct layer *layer);
 	/* Does the work of conn_next_peer_name(). Only TLS has this. */
 	bool (*peer_name)(struct layer *layer, enum peer_name kind, unsigned *cursor,

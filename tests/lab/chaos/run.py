@@ -3,7 +3,8 @@
     with Cluster(6, options=members.OPTIONS, network=Routers) as lab:
         run = Run(lab, pairs, seed); run.begin(); run.faults(seconds); violations = run.finish()
 
-One fault at a time (kinds below), or two in different shards. Some are followed within 1 s by a brief cut or pause of one node. Before a fault every shard is whole, and after it has been healed every shard must
+One fault at a time (kinds below), or two in different shards. Some are followed within 1 s by a brief cut or pause of one node.
+Before a fault every shard is whole, and after it has been healed every shard must
 be whole again within HEALED_S, with all views equal and cluster_state ok: else the run fails, as it does when history.py finds a violation.
 Which faults, which shards and how long is the seed's; who is primary then, and when exactly things happen, is not.
 """
