@@ -300,27 +300,128 @@ struct sparse_byte {
 static const struct sparse_byte sparse_bytes[2 * 256] = {ALL_BYTES(FIRST_BYTE),
 							 ALL_BYTES(SECOND_BYTE)};
 
+struct sparse_reader {
+	const uint8_t *at, *end;
+	uint32_t index; /* of the next register */
+	bool second;    /* at is the second byte of a wide run */
+};
+
+/* Raises the first register of a run, and more behind it. */
+static inline void
+raise_run(uint8_t *first, unsigned more, uint8_t value)
+{
+	first[0] = larger(first[0], value);
+	for (; __builtin_expect(more > 0, 0); more--)
+		first[more] = larger(first[more], value);
+}
+
+#ifdef __x86_64__
+#define SPARSE_BLOCK 64 /* bytes, each with a bit in a mask */
+
+/* Returns one bit of each byte of a block. */
+static inline AVX2 uint64_t
+bits_avx2(const uint8_t *at, int bit)
+{
+	uint32_t low = (uint32_t)_mm256_movemask_epi8(_mm256_slli_epi16(avx2_load(at), 7 - bit));
+	uint32_t high =
+		(uint32_t)_mm256_movemask_epi8(_mm256_slli_epi16(avx2_load(at + 32), 7 - bit));
+	return (uint64_t)high << 32 | low;
+}
+
+/*
+ * Returns the second bytes of wide runs, given the bytes that look like first ones. In a row of
+ * those, first and second bytes alternate. The sum's carry clears the rows that begin at an odd
+ * bit. *second is that state of the block's first byte, and then of the next block's.
+ */
+static inline uint64_t
+second_bytes(uint64_t wide, bool *second)
+{
+	const uint64_t even = 0x5555555555555555u;
+	wide &= ~(uint64_t)*second;
+	uint64_t behind = wide << 1 | *second, sum;
+	*second = __builtin_add_overflow(wide & ~behind & ~even, wide, &sum);
+	return (even ^ sum << 1) & behind;
+}
+
+/* Returns the count of struct sparse_byte for 16 bytes. */
+static inline AVX2 __m256i
+counts_avx2(const uint8_t *at, uint16_t seconds)
+{
+	const __m256i bits = _mm256_setr_epi16(1, 2, 4, 8, 16, 32, 64, 128, 256, 512, 1024, 2048,
+					       4096, 8192, 16384, INT16_MIN);
+	__m256i b = _mm256_cvtepu8_epi16(_mm_loadu_si128((const void *)at));
+	__m256i first = _mm256_andnot_si256(_mm256_set1_epi16((short)seconds), bits);
+	__m256i opcode = b & _mm256_cmpeq_epi16(first, bits);
+	__m256i is_value = _mm256_cmpgt_epi16(opcode, _mm256_set1_epi16(0x7f));
+	__m256i is_wide = _mm256_cmpgt_epi16(opcode, _mm256_set1_epi16(0x3f)) & ~is_value;
+	__m256i narrow =
+		_mm256_add_epi16(b & ~(is_value & _mm256_set1_epi16(0xfc)), _mm256_set1_epi16(1));
+	return _mm256_blendv_epi8(narrow, _mm256_slli_epi16(b & _mm256_set1_epi16(63), 8), is_wide);
+}
+
+/* Returns the running sums of 16 counts. They saturate, so too many registers remain too many. */
+static inline AVX2 __m256i
+sums_avx2(__m256i v)
+{
+	v = _mm256_adds_epu16(v, _mm256_slli_si256(v, 2));
+	v = _mm256_adds_epu16(v, _mm256_slli_si256(v, 4));
+	v = _mm256_adds_epu16(v, _mm256_slli_si256(v, 8));
+	__m256i last = _mm256_shuffle_epi8(v, _mm256_set1_epi16(0x0f0e));
+	return _mm256_adds_epu16(v, _mm256_permute2x128_si256(last, last, 0x08));
+}
+
+/* Finds where all runs of a block end, and visits only those with a value. It leaves the last bytes
+ * to the portable loop, and also a block that passes the last register. */
+static AVX2 void
+merge_sparse_avx2(uint8_t *registers, struct sparse_reader *r)
+{
+	for (; r->end - r->at >= SPARSE_BLOCK; r->at += SPARSE_BLOCK) {
+		const uint8_t *at = r->at;
+		uint16_t ends[SPARSE_BLOCK];
+		bool second = r->second;
+		uint32_t index = r->index;
+		uint64_t values = bits_avx2(at, 7);
+		uint64_t seconds = second_bytes(bits_avx2(at, 6) & ~values, &second);
+		for (unsigned i = 0; i < SPARSE_BLOCK; i += 16) {
+			__m256i sums = sums_avx2(counts_avx2(at + i, (uint16_t)(seconds >> i)));
+			avx2_store(ends + i,
+				   _mm256_add_epi16(sums, _mm256_set1_epi16((short)index)));
+			index += (uint16_t)_mm256_extract_epi16(sums, 15);
+		}
+		if (index > HLL_REGISTERS)
+			return;
+		r->index = index;
+		r->second = second;
+		for (values &= ~seconds; values != 0; values &= values - 1) {
+			unsigned i = (unsigned)__builtin_ctzll(values);
+			const struct sparse_byte *b = &sparse_bytes[at[i]];
+			raise_run(registers + ends[i] - b->count, b->more, b->value);
+		}
+	}
+}
+#endif
+
 bool
 hll_merge(uint8_t registers[HLL_REGISTERS], struct span value)
 {
-	const uint8_t *at = value.at + HLL_HEADER_SIZE, *end = value.at + value.len;
-	uint32_t index = 0;
+	struct sparse_reader r = {value.at + HLL_HEADER_SIZE, value.at + value.len};
 	if (!hll_is_sparse(value)) {
-		merge_dense(registers, at);
+		merge_dense(registers, r.at);
 		return true;
 	}
-	size_t second = 0; /* 256 behind the first byte of a wide run */
-	for (; at < end; at++) {
-		const struct sparse_byte *b = &sparse_bytes[second + *at];
-		if (index + b->more >= HLL_REGISTERS)
+#ifdef __x86_64__
+	if (has_avx2())
+		merge_sparse_avx2(registers, &r);
+#endif
+	for (; r.at < r.end; r.at++) {
+		const struct sparse_byte *b = &sparse_bytes[256 * r.second + *r.at];
+		if (r.index + b->more >= HLL_REGISTERS)
 			return false;
-		registers[index] = larger(registers[index], b->value);
-		for (uint32_t i = b->more; __builtin_expect(i > 0, 0); i--)
-			registers[index + i] = larger(registers[index + i], b->value);
-		index += b->count;
-		second = (size_t)(*at >> 6 == 1) << 8 & ~second;
+		raise_run(registers + r.index, b->more, b->value);
+		r.index += b->count;
+		r.second = (*r.at >> 6 == 1) & !r.second;
 	}
-	return index == HLL_REGISTERS && second == 0;
+	return r.index == HLL_REGISTERS && !r.second;
 }
 
 bool

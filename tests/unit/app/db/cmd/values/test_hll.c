@@ -139,6 +139,54 @@ START_TEST(any_bytes_behind_a_sparse_header_are_survived)
 }
 END_TEST
 
+/* Fills h with random runs of about all registers. Many second bytes look like opcodes. */
+static void
+draw_runs(struct hll *h, struct prng *prng)
+{
+	uint32_t index = 0, total = HLL_REGISTERS, wide_in = 2 + (uint32_t)prng_below(prng, 20);
+	if (prng_below(prng, 4) == 0)
+		total = 1 + (uint32_t)prng_below(prng, 8 * HLL_REGISTERS);
+	hll_init(h);
+	for (h->len = HLL_HEADER_SIZE; index < total && h->len < HLL_REGISTERS;) {
+		uint8_t *at = h->bytes + h->len;
+		at[0] = (uint8_t)prng_next(prng);
+		at[1] = (uint8_t)prng_next(prng);
+		if (prng_below(prng, wide_in) == 0)
+			at[0] = total > HLL_REGISTERS ? 0x40 | (at[0] & 63) : 0x40;
+		else if (at[0] >> 6 == 1)
+			at[0] |= 0x80;
+		struct hll_run run = hll_run_at(at);
+		if (index + run.count <= total) {
+			index += run.count;
+			h->len += 1u + run.wide;
+		}
+	}
+}
+
+START_TEST(a_sparse_merge_equals_one_run_at_a_time)
+{
+	static uint8_t merged[HLL_REGISTERS], want[HLL_REGISTERS];
+	static struct hll h;
+	struct prng prng;
+	prng_seed(&prng, 5);
+	for (int round = 0; round < 2000; round++) {
+		uint32_t index = 0;
+		draw_runs(&h, &prng);
+		memset(merged, round % 20, sizeof(merged));
+		memset(want, round % 20, sizeof(want));
+		for (size_t at = HLL_HEADER_SIZE; at < h.len;) {
+			struct hll_run run = hll_run_at(h.bytes + at);
+			for (uint32_t i = index; i < index + run.count && i < HLL_REGISTERS; i++)
+				want[i] = want[i] > run.value ? want[i] : run.value;
+			index += run.count;
+			at += 1u + run.wide;
+		}
+		ck_assert_int_eq(hll_merge(merged, bytes_of(&h)), index == HLL_REGISTERS);
+		ck_assert(index != HLL_REGISTERS || memcmp(merged, want, sizeof(want)) == 0);
+	}
+}
+END_TEST
+
 /* Sets count registers from first on, and returns the bytes behind the header. */
 static const uint8_t *
 runs_of(struct hll *h, unsigned first, unsigned count, uint8_t value)
@@ -214,6 +262,7 @@ main(void)
 		both_encodings_keep_what_plain_registers_do, a_sparse_one_may_hold_every_register,
 		a_count_is_cached_until_it_is_invalidated, a_value_that_is_cut_is_corrupt_or_none,
 		any_bytes_behind_a_sparse_header_are_survived,
+		a_sparse_merge_equals_one_run_at_a_time,
 		all_dense_registers_at_once_equal_one_at_a_time,
 		an_estimate_does_not_depend_on_the_order_of_the_registers,
 		sparse_opcodes_end_at_64_zeros_4_values_and_the_value_32);
