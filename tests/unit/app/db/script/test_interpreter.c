@@ -1,6 +1,7 @@
 /* tests/unit/app/db/script/test_interpreter.c - isolation, memory, errors, commands and what they
  * answer. */
 #include "app/db/script/interpreter_internal.h"
+#include "proto/base/prng.h"
 #include "tests/unit/app/db/script/script_fixture.h"
 #include "tests/unit/app/db/store/limited.h"
 #include "tests/unit/runner.h"
@@ -427,6 +428,36 @@ START_TEST(equal_long_strings_stay_one_string)
 }
 END_TEST
 
+/* Strings of one length differ in one byte, so many get each other's hints. Lua keeps a string's
+ * hash 12 bytes before its text. */
+START_TEST(any_string_has_its_own_bytes_and_the_hash_of_the_plain_loop)
+{
+	struct fixture *f = fixture_create(MEMORY);
+	lua_State *L = f->in->L;
+	uint8_t text[100];
+	struct prng prng;
+	prng_seed(&prng, 1);
+	for (size_t i = 0; i < sizeof(text); i++)
+		text[i] = (uint8_t)prng_next(&prng);
+	for (int round = 0; round < 20000; round++) {
+		size_t len = prng_below(&prng, sizeof(text));
+		size_t changed = prng_below(&prng, sizeof(text));
+		unsigned want = (unsigned)len, hash;
+		text[changed] ^= 0x80;
+		for (size_t i = len; i > 0; i--)
+			want ^= (want << 5) + (want >> 2) + text[i - 1];
+		lua_pushlstring(L, (const char *)text, len);
+		lua_pushlstring(L, (const char *)text, len);
+		memcpy(&hash, lua_tostring(L, -1) - sizeof(size_t) - sizeof(hash), sizeof(hash));
+		ck_assert(hash == want && lua_rawequal(L, -1, -2) && lua_objlen(L, -1) == len &&
+			  memcmp(lua_tostring(L, -1), text, len) == 0);
+		lua_pop(L, 2);
+		text[changed] ^= 0x80;
+	}
+	fixture_free(f);
+}
+END_TEST
+
 /* Lua 5.1's manual requires this of a lua_Alloc. */
 START_TEST(a_block_shrinks_without_memory_and_is_released_whole)
 {
@@ -464,6 +495,7 @@ main(void)
 	return RUN_CASES(
 		"interpreter", long_fields_come_in_the_order_of_redis,
 		equal_long_strings_stay_one_string,
+		any_string_has_its_own_bytes_and_the_hash_of_the_plain_loop,
 		a_block_shrinks_without_memory_and_is_released_whole, replies_become_values,
 		errors_of_commands_are_counted_once, keys_and_arguments_are_new_for_each_run,
 		memory_is_bounded, json_of_a_long_text_takes_little_more_memory_than_the_text,
