@@ -151,6 +151,13 @@ def lua(draw):
         yield ("EVAL", "local words = {} for word in ARGV[1]:gmatch(ARGV[2]) do words[#words + 1] = "
                "word:upper() .. word:lower() end return words", 0, text.title(),
                draw.choice(("%a+", "%S+", "([^/ ]+)", "[a-e%c]+", "%a*")))
+    for _ in range(500):  # a table's size shows in # and pairs() once it has holes
+        count, nils = draw.randrange(draw.choice((10, 140))), draw.choice((0, 0, 0.02, 0.4))
+        packed = b"\xdc\0" + bytes([count, *(0xc0 if draw.random() < nils else 1 for _ in range(count))])
+        yield ("EVAL", "local t = cmsgpack.unpack(ARGV[1]) local seen = {#t} "
+               "for i = 2, #ARGV do local k = tonumber(ARGV[i]) t[k] = not t[k] or nil seen[i] = #t end "
+               "for k in pairs(t) do seen[#seen + 1] = k end return seen", 0, packed,
+               *(draw.randrange(2 * count + 3) for _ in range(draw.randrange(20))))
 
 
 @pytest.fixture

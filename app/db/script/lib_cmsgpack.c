@@ -13,7 +13,8 @@
 #include "app/db/script/libraries.h"
 #include "app/db/script/lua_bytes.h"
 
-#define DEPTH_MAX 16
+#define DEPTH_MAX   16
+#define PRESIZE_MAX 128 /* elements for which an array gets room before they have been seen */
 
 /* ---- pack ---- */
 
@@ -229,16 +230,37 @@ unpack_text(struct source *s, uint64_t len)
 
 static void unpack_value(struct source *s);
 
+/* Replaces the table below the top of the stack with one that has grown to hold its elements. */
+static void
+regrow(lua_State *L, int count)
+{
+	lua_newtable(L);
+	for (int i = 1; i <= count; i++) {
+		lua_rawgeti(L, -3, i);
+		lua_rawseti(L, -2, i);
+	}
+	lua_replace(L, -3);
+}
+
+/*
+ * Redis lets the table grow, and its size shows in # and pairs() once it has holes. Without a nil
+ * it ends at the next power of two, so it can begin there.
+ */
 static void
 unpack_array(struct source *s, uint64_t count)
 {
 	if (s->fault != FAULT_NONE)
 		return;
-	lua_newtable(s->L);
+	bool presized = count > 1 && count <= PRESIZE_MAX;
+	lua_createtable(s->L, presized ? 2 << (63 - __builtin_clzll(count - 1)) : 0, 0);
 	for (uint64_t i = 1; i <= count; i++) {
 		unpack_value(s);
 		if (s->fault != FAULT_NONE)
 			return;
+		if (presized && lua_isnil(s->L, -1)) {
+			regrow(s->L, (int)i - 1);
+			presized = false;
+		}
 		lua_rawseti(s->L, -2, (int)i);
 	}
 }
