@@ -4,6 +4,7 @@ The random calls of test_diff.py keep their values small. These reach the code t
 or a group of members at a time.
 """
 import contextlib
+import itertools
 import json
 import random
 
@@ -53,6 +54,11 @@ def sets_and_hashes(draw):
         yield "HSET", "hash", *(word for field in names(draw, 4000) for word in (field, draw.random()))
         yield "HDEL", "hash", *names(draw, 4000, 20)
         yield "HMGET", "hash", *names(draw, 4000)
+    yield "SADD", "few", *range(-40, 40, 7)
+    yield "SADD", "wide", 1 << 40, *range(-300, 300, 3)
+    yield "SADD", "mixed", "text", *range(-100, 100, 5)
+    for keys in itertools.combinations(("few", "wide", "mixed", "numbers:a", "numbers:b"), 3):
+        yield "SINTER", *keys
     yield from (("SINTER", *"abc"), ("SDIFF", *"abc"), ("SMEMBERS", "numbers:a"), ("HKEYS", "hash"))
 
 

@@ -345,6 +345,7 @@ take_member(struct combine *o, const struct tree *t, const struct item *item)
 /* The next members of the walked operand that may be in the result, in order. */
 struct candidates {
 	unsigned count;
+	bool are_certain; /* their keys are the integers themselves, and all operands have them */
 	uint64_t keys[CANDIDATES_MAX];
 	uint16_t places[CANDIDATES_MAX]; /* their ranks, less that of the first one that was read */
 };
@@ -376,6 +377,7 @@ find_candidates(const struct combine *o, uint32_t first, struct tree_cursor *nex
 {
 	const struct tree *walked = &o->operands[first]->items;
 	c->count = count;
+	c->are_certain = o->operation == SET_INTER && walked->shape.key_form == KEY_NUMBER;
 	for (unsigned i = 0; i < count; i++)
 		c->places[i] = (uint16_t)i;
 	if (o->operation != SET_INTER || walked->shape.key_size == 0)
@@ -389,6 +391,8 @@ find_candidates(const struct combine *o, uint32_t first, struct tree_cursor *nex
 		if (t->shape.key_size > 0 && t->shape.key_form == walked->shape.key_form &&
 		    t->count / MERGED_RATIO <= walked->count)
 			keep_common(c, t);
+		else
+			c->are_certain = false;
 	}
 }
 
@@ -427,7 +431,7 @@ filter(struct combine *o)
 			tree_advance(search.walked, &at, rank, base + candidates.places[k]);
 			rank = base + candidates.places[k];
 			struct item item = tree_item(&at);
-			if (!is_in_result(o, first, &search, &item))
+			if (!candidates.are_certain && !is_in_result(o, first, &search, &item))
 				continue;
 			if (o->out != NULL)
 				take_member(o, search.walked, &item);
