@@ -157,6 +157,7 @@ STATICS = {
     "app/net/tls/memory.c": "spares",  # one for each thread: OpenSSL passes no owner to its allocator
     "app/net/tls/session.c": "method once",  # OpenSSL's table of our BIO functions outlives all sessions
     "app/db/exec/execute.c": "bin",  # written by each thread, read by nobody
+    "app/db/script/lua_strings.c": "hints",  # one for each thread: not every Lua state has an interpreter
 }
 NAMED_IN_TESTS = {  # enum: (header, words that tests may write instead, with {} for the lowercase rest)
     "packet_kind": ("proto/inet/packet.h", "PACKET_DROP_", "drop_{}"),
