@@ -196,7 +196,9 @@ form_for(const struct cluster *c, uint32_t node)
 {
 	if (node != NODE_NONE && zones_are_sent_to(c, &c->nodes[node]))
 		return EMIT_ZONED;
-	if (node != NODE_NONE && node_has(&c->nodes[node], NODE_EXTENSIONS))
+	/* A set has no stock members, and knows the MEET of its own by the shard id. */
+	if (node != NODE_NONE &&
+	    (node_has(&c->nodes[node], NODE_EXTENSIONS) || c->config.is_replica_set))
 		return EMIT_EXTENDED;
 	return node != NODE_NONE && c->nodes[node].offset_ms != 0 ? EMIT_HOSTNAME : EMIT_BARE;
 }
