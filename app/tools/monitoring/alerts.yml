@@ -1,5 +1,5 @@
 # Prometheus alert rules for the job "pollis", which scrapes Redis's exporter.
-# operate/monitoring.md in the manual sets them up, and reference/info.md explains the fields.
+# operate/troubleshooting.md in the manual sets them up, and reference/info.md has the fields.
 groups:
   # What a node cannot report itself.
   - name: pollis

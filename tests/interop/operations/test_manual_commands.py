@@ -37,18 +37,16 @@ NOT_RUN = {
                            **dict.fromkeys(("Celery", "RQ", "Sidekiq", "BullMQ"), "test_replica_set_jobs.py runs them")},
     "start/hardware-report.md": {"Reporting on your hardware": "test_report.py runs the tool",
                                  "Offloads, a replica and a failover": "test_report.py runs the trials"},
-    "operate/dedicated-nic.md": {"Setting it up": "scripts/lab cards has PCI cards and hugepages"},
+    "operate/network.md": {"A dedicated NIC": "scripts/lab cards has PCI cards and hugepages"},
     "start/containers.md": {"Building the image": "test_image.py builds it with podman",
                             "With XDP": "test_image.py starts a container with these rights",
                             "Running one container": "test_image.py runs it with podman",
-                            "Kubernetes": "needs a kubelet", "A replica set": "needs a kubelet",
-                            "With SR-IOV": "needs a kubelet and virtual functions"},
-    "operate/shared-interface.md": {"Cores and memory": "needs five cores and 8 GB of hugepages"},
+                            "Kubernetes": "needs a kubelet", "With SR-IOV": "needs a kubelet and virtual functions"},
     "operate/backup.md": {"Users and TLS": "test_backup_restore.py defines these users"},
     "operate/failover.md": {"A crash": "a picture"},
     "operate/durability.md": {"Failover without loss": "a picture"},
     "operate/security.md": {"Admitting a refused node": "a line of the log, whose command test_bus_members.py runs"},
-    "operate/latency.md": {"Finding the cause of a stall": "a reply"},
+    "operate/sizing.md": {"Cores": "needs four cores", "Memory": "needs 8 GB", "Finding the cause of a stall": "a reply"},
     "operate/slot-migration.md": {"Recovering keys from a kept file": "test_old_snapshot.py runs them"},
 }
 
@@ -562,8 +560,8 @@ def await_alerts(machine, expected):
 
 def test_monitoring():
     require("promtool", "prometheus-redis-exporter")
-    (start_exporter,) = blocks("operate/monitoring.md", "The exporter")
-    configuration, check_files = blocks("operate/monitoring.md", "Alerts")
+    (start_exporter,) = blocks("operate/troubleshooting.md", "The exporter")
+    configuration, check_files = blocks("operate/troubleshooting.md", "Alerts")
     with Machines(3) as machines:
         sync_shard(machines)
         primary, replica, other = machines
@@ -603,7 +601,7 @@ def test_monitoring():
 
 
 def test_sharing_an_interface():
-    start, ping = blocks("operate/shared-interface.md", "Sharing an interface with the kernel")
+    start, ping = blocks("operate/network.md", "A shared interface")
     with Machines(1) as (machine,):
         machine.run(f"{start.strip()} >>/run/journal 2>&1 &")
         wait_until(lambda: machine.run(ping) == "PONG", "the node answers", tolerate=(AssertionError,))
@@ -632,7 +630,7 @@ def test_moving_slots():
 
 def test_the_directives_of_the_examples_are_valid():
     examples = [
-        *blocks("operate/dedicated-nic.md", "IPv6"), *blocks("operate/failover.md", "A lost host"),
+        *blocks("operate/network.md", "IPv6"), *blocks("operate/failover.md", "A lost host"),
         *blocks("operate/security.md", "One password"), *blocks("operate/security.md", "Users"),
         *blocks("operate/security.md", "Databases"), *blocks("operate/security.md", "Renaming and disabling commands"),
         *blocks("operate/security.md", "Users from certificates"), *blocks("operate/zones.md", "Zones and failback"),
