@@ -1,5 +1,5 @@
 // counter HOST:PORT KEY: increments KEY with go-redis for each line of its input, and prints the
-// value or the error. It handles errors as app/doc/operate/clients.md advises.
+// value or the error. It handles errors as app/doc/operate/failover.md advises.
 package main
 
 import (

@@ -1,5 +1,5 @@
 // incident OPTIONS HOST PORT KEY: does what gaps.js does, with go-redis. OPTIONS is "default", or
-// "advised" for those of app/doc/operate/clients.md.
+// "advised" for those of app/doc/operate/failover.md.
 package main
 
 import (

@@ -1,5 +1,5 @@
 """A node with a flipped bit in its files gets the keys from its shard, or refuses to serve
-(app/doc/operate/append-only.md). The node simulator tries many more places."""
+(app/doc/operate/durability.md). The node simulator tries many more places."""
 import contextlib
 import pathlib
 import signal

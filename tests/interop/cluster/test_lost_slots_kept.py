@@ -1,4 +1,4 @@
-"""Keys of a slot that another shard takes without a move (app/doc/operate/slot-migration.md)."""
+"""Keys of a slot that another shard takes without a move (app/doc/operate/durability.md)."""
 import pathlib
 import shutil
 import tempfile

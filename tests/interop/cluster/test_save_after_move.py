@@ -1,4 +1,4 @@
-"""A shard saves the keys that have moved to it (app/doc/operate/slot-migration.md, "Saves after a move")."""
+"""A shard saves the keys that have moved to it (app/doc/operate/slot-migration.md, "Running a migration")."""
 import pytest
 
 from lab import fields, stays

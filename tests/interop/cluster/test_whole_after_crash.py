@@ -1,5 +1,5 @@
 """sync-replication with appendfsync always: when a member is whole after a crash, and when not
-(app/doc/operate/append-only.md)."""
+(app/doc/operate/durability.md)."""
 import contextlib
 import pathlib
 import shutil

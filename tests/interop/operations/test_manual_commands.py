@@ -42,9 +42,8 @@ NOT_RUN = {
                             "With XDP": "test_image.py starts a container with these rights",
                             "Running one container": "test_image.py runs it with podman",
                             "Kubernetes": "needs a kubelet", "With SR-IOV": "needs a kubelet and virtual functions"},
+    "operate/failover.md": {"The sentinel port": "test_sentinel_port.py sends this command"},
     "operate/backup.md": {"Users and TLS": "test_backup_restore.py defines these users"},
-    "operate/failover.md": {"A crash": "a picture"},
-    "operate/durability.md": {"Failover without loss": "a picture"},
     "operate/security.md": {"Admitting a refused node": "a line of the log, whose command test_bus_members.py runs"},
     "operate/sizing.md": {"Cores": "needs four cores", "Memory": "needs 8 GB", "Finding the cause of a stall": "a reply"},
     "operate/slot-migration.md": {"Recovering keys from a kept file": "test_old_snapshot.py runs them"},
@@ -113,7 +112,7 @@ def first_cluster(machines, desk=None):
 
 
 def sync_shard(machines):
-    directives, add_slots = blocks("operate/durability.md", "Setting it up")
+    directives, add_slots = blocks("operate/durability.md", "Failover without loss")
     for machine in machines:
         start_cluster_node(machine, directives)
     machines[0].run(add_slots)
@@ -123,7 +122,7 @@ def sync_shard(machines):
 
 
 def standalone_shard(machines):
-    follow, _ = blocks("operate/sentinel.md", "Standalone nodes")
+    follow, *_ = blocks("operate/failover.md", "Standalone nodes")
     for machine in machines:
         start_node(machine)
     for replica in machines[1:]:
@@ -322,7 +321,8 @@ def test_restoring_a_backup_after_a_rebalance():
     (save,) = blocks("operate/backup.md", "Taking a backup")
     (restore,) = blocks("operate/backup.md", "Restoring")
     (restore_plain,) = blocks("operate/backup.md", "Plain RDB files")
-    (rebalance,) = blocks("operate/slot-migration.md", "Rebalancing")
+    add, rebalance = blocks("operate/slot-migration.md", "Adding a shard")
+    empty, remove = blocks("operate/slot-migration.md", "Removing a shard")
     values = {f"key{n}": str(n) for n in range(300)}
 
     def cluster():
@@ -334,7 +334,7 @@ def test_restoring_a_backup_after_a_rebalance():
         new.run(f"{LOGIN}; ln -s {stock.find('valkey-9.1').cli} /usr/local/bin")
         new.run(save)
         start_cluster_node(new)
-        new.run(f"redis-cli --cluster add-node {new.address}:6379 {machines[0].address}:6379")
+        new.run(add)
         wait_until(lambda: all(client(machine).cluster("NODES").get(f"{new.address}:6379", {}).get("flags") == "master" for machine in machines)
                    and client(new).cluster("INFO")["cluster_state"] == "ok", "all know the new node", 40)
         new.run(rebalance)
@@ -345,6 +345,11 @@ def test_restoring_a_backup_after_a_rebalance():
         assert "keys from 3 files into 4 shards" in new.run(restore)
         assert cluster().mget_nonatomic([*values, "later"]) == [*values.values(), None]
         assert f"Restored {client(machines[0]).dbsize()} keys from 1 file" in new.run(restore_plain)
+        new.run(empty)
+        wait_until(lambda: all(client(machine).cluster("INFO")["cluster_size"] == "3" for machine in machines), "the shard is empty")
+        new.run(remove)
+        wait_until(lambda: all(len(client(machine).cluster("NODES")) == 3 for machine in machines), "the node is forgotten")
+        assert cluster().mget_nonatomic([*values]) == [*values.values()]
 
 
 @SHARDS
@@ -394,7 +399,7 @@ def test_undoing_a_mistake(kind, count):
 
 @SHARDS
 def test_accepting_changed_files(kind, count):
-    (accept,) = blocks("operate/append-only.md", "Accepting the files")
+    (accept,) = blocks("operate/durability.md", "Accepting the files")
     with Machines(count) as machines:
         shard = shard_of(kind, machines)
         fill(shard[0])
@@ -500,8 +505,7 @@ def test_changing_the_ca():
 
 def test_sentinel():
     require("redis-sentinel")
-    _, start_sentinel = blocks("operate/sentinel.md", "Standalone nodes")
-    ask, fail_over = blocks("operate/sentinel.md", "Using it")
+    _, start_sentinel, ask, fail_over = blocks("operate/failover.md", "Standalone nodes")
     with Machines(3) as machines:
         standalone_shard(machines)
         fill(machines[0])
@@ -608,7 +612,7 @@ def test_sharing_an_interface():
 
 
 def test_turning_the_append_only_file_on():
-    (turn_on,) = blocks("operate/append-only.md", "Turning it on")
+    (turn_on,) = blocks("operate/durability.md", "Turning it on")
     with Machines(1) as (machine,):
         start_node(machine, "appendonly no\n")
         fill(machine)
@@ -616,6 +620,24 @@ def test_turning_the_append_only_file_on():
         machine.run("systemctl restart pollis")
         assert client(machine).info()["aof_enabled"] == 1
         await_keys([machine])
+
+
+def test_replacing_a_host():
+    (add,) = blocks("operate/failover.md", "Adding a replica")
+    note, forget = blocks("operate/failover.md", "Replacing a host")
+    with Machines(5) as (*machines, new):
+        first_cluster(machines)
+        lost, *others, successor = machines
+        fill(lost)
+        await_keys([successor])
+        lost.run("systemctl stop pollis")
+        wait_until(lambda: role(successor) == "master", "the replica has taken over", 40)
+        start_cluster_node(new)
+        new.run(note + add + forget)
+        await_keys([new])
+        members = {f"{machine.address}:6379" for machine in (*others, successor, new)}
+        wait_until(lambda: all(set(client(machine).cluster("NODES")) == members for machine in (*others, successor, new)),
+                   "the new node has replaced the lost one everywhere", 40)
 
 
 def test_moving_slots():
@@ -630,10 +652,10 @@ def test_moving_slots():
 
 def test_the_directives_of_the_examples_are_valid():
     examples = [
-        *blocks("operate/network.md", "IPv6"), *blocks("operate/failover.md", "A lost host"),
+        *blocks("operate/network.md", "IPv6"), *blocks("operate/failover.md", "Failover"),
         *blocks("operate/security.md", "One password"), *blocks("operate/security.md", "Users"),
         *blocks("operate/security.md", "Databases"), *blocks("operate/security.md", "Renaming and disabling commands"),
-        *blocks("operate/security.md", "Users from certificates"), *blocks("operate/zones.md", "Zones and failback"),
+        *blocks("operate/security.md", "Users from certificates"), *blocks("operate/failover.md", "Zones"),
         *(f"cluster-enabled yes\n{block}" for block in blocks("operate/durability.md", "Shards of two nodes"))]
     with Machines(1) as (machine,):
         for example in examples:

@@ -25,7 +25,7 @@ def test_the_contents_list_every_page():
 
 
 def test_the_promises_name_checks_that_exist():
-    page = "".join((MANUAL / "operate" / name).read_text() for name in ("promises.md", "limitations.md"))
+    page = (MANUAL / "operate/promises.md").read_text()
     for mention, files, definition in ((r"`(test_\w+)`", "interop/*/test_*.py", r"def (\w+)\("),
                                        (r"`(\w+)\(\)`", "sim/node/chaos/*.h", r"(\w+)\("),
                                        (r"[Bb]ench `([\w-]+)`", "bench/**/*.py", r'"([\w-]+)": Case\(')):
@@ -35,12 +35,12 @@ def test_the_promises_name_checks_that_exist():
 
 
 def test_the_version_is_newer_than_every_release():
-    """After scripts/lab add-release, name the commit in its section, and begin a section for the next version."""
-    _, *parts = re.split(r"^## (.*)$", (MANUAL / "reference/release-notes.md").read_text(), flags=re.M)
-    versions, (_, *released) = parts[::2], parts[1::2]
+    """After scripts/lab add-release, name the commit among the earlier releases, and begin a section for the next version."""
+    notes, released = (MANUAL / "reference/release-notes.md").read_text().split("\n## Earlier releases\n")
+    versions = re.findall(r"^## (.*)$", notes, re.M)[:1] + re.findall(r"^\| (\d\S*) \|", released, re.M)
     numbers = [tuple(map(int, version.split("."))) for version in versions]
     assert numbers == sorted(set(numbers), reverse=True)
-    assert [folder.name for folder in release.RELEASES.iterdir() if folder.name not in "".join(released)] == []
+    assert [folder.name for folder in release.RELEASES.iterdir() if folder.name not in released] == []
     assert f" v={versions[0]} " in run(f"{BUILD}/app/pollis", "--version").stdout
     assert pathlib.Path(ROOT, "app/packaging/debian/changelog").read_text().startswith(f"pollis ({versions[0]})")
 

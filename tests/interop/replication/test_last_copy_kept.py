@@ -1,4 +1,4 @@
-"""A replica keeps its keys in a file when its primary has lost them (app/doc/operate/sentinel.md)."""
+"""A replica keeps its keys in a file when its primary has lost them (app/doc/operate/durability.md)."""
 import contextlib
 import pathlib
 import shutil

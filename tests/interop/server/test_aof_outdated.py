@@ -1,4 +1,4 @@
-"""Append-only files that a save has overtaken (app/doc/operate/append-only.md, "Turning it off")."""
+"""Append-only files that a save has overtaken (app/doc/operate/durability.md, "Turning it on")."""
 import pathlib
 import random
 import signal
