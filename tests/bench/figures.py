@@ -1,7 +1,7 @@
 """Writes the benchmark results in tests/bench/results into the documentation.
 
 It rewrites the marked blocks of README.md and app/doc/reference/performance.md, and draws the charts
-of that page. The page names the commits and the machine of its result files.
+of that page. The page names the processors, and the result files have the commits.
 
 --measure first runs the named benchmarks and replaces their result files. They measure the node of
 the last commit's Debian package (scripts/build shipped). That needs root, two idle cores and about
@@ -23,6 +23,7 @@ from lab.measure.header import header
 ROOT = Path(__file__).resolve().parents[2]
 RESULTS, README, PAGE = "tests/bench/results", "README.md", "app/doc/reference/performance.md"
 HEADLINES = ("get", "pipeline", "neighbours", "interface", "localhost", "production", "writes", "loopback", "lcores", "failover", "memory")
+LINKED = ("large", "localhost", "links", "production", "loopback", "aof", "memory")  # the page links to their files
 PACKAGED = "build: the package"
 COLOURS = ("#0072b2", "#e69f00", "#999999")
 
@@ -187,7 +188,8 @@ def neighbours(text: str) -> Section:
         builds = rows_of(rf"^{name} +(.*?)\|(.*?)\|", text)[0].groups()
         return [" / ".join(figures.split()[0:3:2]) for figures in builds]
     other = rows_of(r"ratios to (\S+)$", text)[0][1]
-    return Section([["Beside the GETs", "Pollis", f"Commit {other}"], *([title, *cells(name)] for name, title in NEIGHBOURS.items())],
+    return Section([["Beside the GETs", "Pollis", {"8b6c63b5": "Pollis 0.4.0"}.get(other, other)],
+                    *([title, *cells(name)] for name, title in NEIGHBOURS.items())],
                    {"neighbours": ["p50 / p99 of a GET inside the node, in µs: alone; beside a pipeline, a full sync and a migration",
                                    "; ".join(cells(name)[0] for name in NEIGHBOURS), ""]})
 
@@ -376,22 +378,8 @@ def markdown(table: Sequence[Row]) -> str:
     return "\n".join([lines[0], "|---" * len(table[0]) + "|", *lines[1:]])
 
 
-def commit_of(text: str) -> str:
-    return field("commit", text).split()[0]
-
-
-def origin(text: str) -> str:
-    date, machine = field("date", text).split()[0], field("machine", text)
-    return f"{'with the package of' if PACKAGED in text else 'at'} commit {commit_of(text)} on {date} ({machine})"
-
-
-def runs(origins: dict[str, list[str]]) -> str:
-    """Says which tables of the manual come from which run."""
-    if len(origins) == 1:
-        return textwrap.fill(f"All tables were measured {next(iter(origins))}.", 100)
-    sentences = (f"Measured {run}: {', '.join(f'`{name}`' for name in names)}."
-                 for run, names in origins.items())
-    return textwrap.fill(" ".join(sentences), 100, break_on_hyphens=False)
+def runs(processors: set[str]) -> str:
+    return textwrap.fill(f"Processor: {', or '.join(sorted(processors))}.", 100)
 
 
 def replace_block(page: str, name: str, body: str) -> str:
@@ -405,7 +393,7 @@ def documents() -> dict[str, str]:
     """Returns the contents of each generated file, by its path."""
     files = {path: (ROOT / path).read_text() for path in (README, PAGE)}
     headlines: dict[str, Row] = {}
-    origins: dict[str, list[str]] = {}
+    processors: set[str] = set()
     for name, benchmark in BENCHMARKS.items():
         text = (ROOT / RESULTS / benchmark.file).read_text()
         try:
@@ -416,13 +404,14 @@ def documents() -> dict[str, str]:
         if section.chart:
             files[f"{Path(PAGE).parent}/{name}.svg"] = section.chart
             parts.insert(0, f"![Bar chart of the table below]({name}.svg)")
-        files[PAGE] = replace_block(files[PAGE], name, "\n\n".join(parts))
-        origins.setdefault(origin(text), []).append(name)
+        if name not in LINKED:
+            files[PAGE] = replace_block(files[PAGE], name, "\n\n".join(parts))
+        processors.add(field("machine", text).split(",")[0])
         headlines |= section.headlines
     table = [["Measurement", "Pollis", "Other servers"],
              *(headlines[key] for key in HEADLINES if key in headlines)]
     files[README] = replace_block(files[README], "headlines", markdown(table))
-    files[PAGE] = replace_block(files[PAGE], "run", runs(origins))
+    files[PAGE] = replace_block(files[PAGE], "run", runs(processors))
     return files
 
 
