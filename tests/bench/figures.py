@@ -22,7 +22,7 @@ from lab.measure.header import header
 
 ROOT = Path(__file__).resolve().parents[2]
 RESULTS, README, PAGE = "tests/bench/results", "README.md", "app/doc/reference/performance.md"
-HEADLINES = ("get", "pipeline", "neighbours", "interface", "localhost", "production", "writes", "loopback", "lcores", "failover", "memory")
+HEADLINES = ("get", "pipeline", "neighbours", "failover")
 LINKED = ("large", "localhost", "links", "production", "loopback", "aof", "memory")  # the page links to their files
 PACKAGED = "build: the package"
 COLOURS = ("#0072b2", "#e69f00", "#999999")
@@ -190,8 +190,8 @@ def neighbours(text: str) -> Section:
     other = rows_of(r"ratios to (\S+)$", text)[0][1]
     return Section([["Beside the GETs", "Pollis", {"8b6c63b5": "Pollis 0.4.0"}.get(other, other)],
                     *([title, *cells(name)] for name, title in NEIGHBOURS.items())],
-                   {"neighbours": ["p50 / p99 of a GET inside the node, in µs: alone; beside a pipeline, a full sync and a migration",
-                                   "; ".join(cells(name)[0] for name in NEIGHBOURS), ""]})
+                   {"neighbours": ["p99 of a GET inside the node: alone; beside a full sync",
+                                   "; ".join(f"{cells(name)[0].split()[-1]} µs" for name in ("nothing", "full-sync")), ""]})
 
 
 def links(text: str) -> Section:

@@ -11,7 +11,7 @@ off (cut), or killed with its keepers (kill). Each row runs on taps, and on the 
             with one shard and with three. The figure is the sum of both gaps.
   etcd      three members of etcd, with an election timeout of 1000 ms, the default, and of 100 ms.
             It needs the program etcd: Debian's etcd-server, or etcd of conda-forge.
-  clients   the libraries with the options of app/doc/start/one-shard.md; one shard is frozen
+  clients   the libraries with the options of app/doc/operate/failover.md; one shard is frozen
 
 A gap lasts from the sending of the last write that the old primary acknowledged to the first reply
 of its successor, to a client that is connected already. A library's gap is its longest time between

@@ -21,6 +21,10 @@ Only --story numa gives the guest two NUMA nodes, and runs this test:
   numa      the node serves with memory on both, and the log names lcores that are far from the card.
             With the card's own cores and memory it names nothing, and uses no page of the other node
 
+Only --story tutorial runs this one, which needs the packages dpdk and pciutils:
+
+  tutorial  the manual's steps check the IOMMU, reserve hugepages, bind the card and start a node
+
 With --interface, the node shares virtio cards with Debian's Linux 6.1 and 6.12 instead, and Valkey
 9.1 runs each test first. The node must choose the right path, and the kernel must log no warning.
 
@@ -46,11 +50,13 @@ import sys
 import tempfile
 import time
 
-from cards import interface
+from cards import interface, scenarios, tutorial
 from cards.guest import CARDS, TAP, Guest, Image, check_tools, for_dpdk, kernel
-from cards.scenarios import OWN_IP, ROOT, STORIES, Node
+from cards.scenarios import OWN_IP, ROOT, Node
 from lab import Down, Missing, Refusal
 from lab.network import isolate
+
+STORIES = {**scenarios.STORIES, "tutorial": tutorial.tutorial}
 
 
 def boot(stack: contextlib.ExitStack, image: Image, hardware: tuple[list[str], str], folder: pathlib.Path) -> Guest:
@@ -116,7 +122,7 @@ def arguments() -> argparse.Namespace:
                                      formatter_class=argparse.RawDescriptionHelpFormatter)
     parser.add_argument("--card", action="append", choices=list(CARDS), help="default: all")
     parser.add_argument("--lcores", action="append", type=int, choices=(1, 2, 3), help="data lcores; default: 1 and 3")
-    parser.add_argument("--story", action="append", choices=list(STORIES), help="default: all but numa")
+    parser.add_argument("--story", action="append", choices=list(STORIES), help="default: all but numa and tutorial")
     parser.add_argument("--driver", default="vfio-pci", choices=("vfio-pci", "uio_pci_generic"), help="kernel driver to bind the NIC to")
     parser.add_argument("--node", type=pathlib.Path, help="a pollis for processors without AVX-512; default: built in build/cards")
     parser.add_argument("--options", default="", help="more directives for the node: '--mtu 9000'")
@@ -126,7 +132,7 @@ def arguments() -> argparse.Namespace:
     args = parser.parse_args()
     args.card = args.card or list(CARDS)
     args.lcores = args.lcores or [1, 3]
-    args.story = args.story or [name for name in STORIES if name != "numa"]
+    args.story = args.story or [name for name in STORIES if name not in ("numa", "tutorial")]
     return args
 
 
@@ -143,7 +149,8 @@ def main() -> int:
             if args.interface:
                 return try_interface(args, folder)
             args.node = args.node or build_node()
-            image = Image(args.node, pathlib.Path(folder), *kernel(ROOT / "build" / "cards" / "kernel"))
+            programs, more = tutorial.tools() if "tutorial" in args.story else ([], {})
+            image = Image(args.node, pathlib.Path(folder), *kernel(ROOT / "build" / "cards" / "kernel"), programs, more)
             isolate()
             print(f"{'card':<10}{'lcores':>6}  " + "".join(f"{name:<9}" for name in args.story), flush=True)
             for card in args.card:

@@ -16,7 +16,7 @@ import shutil
 import socket
 import subprocess
 import time
-from collections.abc import Iterator, Sequence
+from collections.abc import Iterator, Mapping, Sequence
 
 from lab import ROOT, Missing, check, die_with_parent, wait_until
 
@@ -125,8 +125,9 @@ class Image:
     """What every guest boots from."""
 
     def __init__(self, node: pathlib.Path, folder: pathlib.Path, vmlinuz: pathlib.Path, modules: Sequence[pathlib.Path],
-                 programs: Sequence[pathlib.Path] = ()) -> None:
-        """folder: for files that go with the guest. modules are loaded in their order, and programs keep their paths."""
+                 programs: Sequence[pathlib.Path] = (), more: Mapping[str, pathlib.Path] | None = None) -> None:
+        """folder: for files that go with the guest. modules are loaded in their order, and programs keep their paths.
+        more has other files, by their paths in the guest."""
         self.kernel = vmlinuz
         files: dict[str, tuple[int, bytes]] = {
             "init": (0o755, INIT.encode()),
@@ -134,6 +135,7 @@ class Image:
             "usr/bin/pollis": (0o755, stripped(node, folder)),
             "usr/share/pollis/systemd/grant-vfio": (0o755, pathlib.Path(ROOT, "app/packaging/systemd/grant-vfio").read_bytes()),
             "modules/order": (0o644, "\n".join(module.name.removesuffix('.xz') for module in modules).encode()),
+            **{name: (0o755, path.read_bytes()) for name, path in (more or {}).items()},
         }
         for module in modules:
             data = module.read_bytes()

@@ -102,6 +102,7 @@ def install() -> None:
             path.parent.mkdir(parents=True, exist_ok=True)
             shutil.copy(source, path)
     os.symlink("/usr/share/pollis/pollis_backup/pollis-backup", f"{COPY}/usr/bin/pollis-backup")
+    os.symlink("/usr/share/pollis/monitoring/pollis-status", f"{COPY}/usr/bin/pollis-status")
     unit = pathlib.Path(f"{COPY}/usr/lib/systemd/system/pollis.service")
     unit.write_text(unit.read_text().replace("/usr/local/", "/usr/"))
     os.makedirs(f"{COPY}/etc/pollis", exist_ok=True)

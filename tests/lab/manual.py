@@ -4,6 +4,7 @@ import re
 import textwrap
 from collections.abc import Iterator
 
+from lab.expect import check
 from lab.settings import ROOT
 
 MANUAL = pathlib.Path(ROOT, "app/doc")
@@ -35,3 +36,9 @@ def code_blocks(page: str) -> dict[str, list[str]]:
     _, *parts = HEADING.split((MANUAL / page).read_text(encoding="utf-8"))
     return {heading: [textwrap.dedent(block) for block in BLOCK.findall(text)]
             for heading, text in zip(parts[::2], parts[1::2]) if BLOCK.search(text)}
+
+
+def check_shown(block: str, output: str) -> None:
+    """The output has the block's lines in a row. In the block, "..." stands for any text."""
+    pattern = ".*".join(map(re.escape, block.strip().split("...")))
+    check(re.search(f"^{pattern}$", output, re.M) is not None, f"the manual shows:\n{block}but this appears:\n{output}")

@@ -1,5 +1,5 @@
 # Six Pollis nodes for any Kubernetes cluster. They use the kernel's sockets, and need no
-# privileges: they meet the Pod Security level "restricted". containers.md in the manual says how
+# privileges: they meet the Pod Security level "restricted". installing.md in the manual says how
 # they can share eth0 with XDP instead. Change the lines marked "yours".
 apiVersion: v1
 kind: ConfigMap

@@ -1,4 +1,4 @@
-# Six Pollis nodes, each on an SR-IOV virtual function. containers.md in the manual lists what the
+# Six Pollis nodes, each on an SR-IOV virtual function. installing.md in the manual lists what the
 # Kubernetes cluster must provide. IPC_LOCK needs the Pod Security level "privileged". Change the
 # lines that are marked "yours".
 apiVersion: k8s.cni.cncf.io/v1

@@ -1,5 +1,5 @@
 // node timeouts.js PACKAGE KEY HOST:PORT...: increments KEY with the options of
-// app/doc/start/one-shard.md, until it is killed. It prints the monotonic time in seconds after each success.
+// app/doc/operate/failover.md, until it is killed. It prints the monotonic time in seconds after each success.
 const [name, key, ...addresses] = process.argv.slice(2);
 const nodes = addresses.map((address) => address.split(":")).map(([host, port]) => ({ host, port: Number(port) }));
 const library = require(name);

@@ -7,6 +7,7 @@ import contextlib
 import json
 import pathlib
 import re
+import shlex
 import shutil
 import threading
 import time
@@ -15,9 +16,9 @@ import urllib.request
 import pytest
 import redis
 
-from lab import BUILD, release, require, stock, wait_until
+from lab import BUILD, release, require, run_script, stock, wait_until
 from lab.machines import Machines
-from lab.manual import MANUAL, code_blocks
+from lab.manual import MANUAL, check_shown, code_blocks
 from lab.tls import Certificates
 
 pytestmark = pytest.mark.long
@@ -31,17 +32,18 @@ STARTING = (redis.RedisError,)
 # The headings whose blocks do not run here, and why.
 NOT_RUN = {
     "start/installing.md": {"The Debian package": "test_package.py builds and installs it",
-                            "Other systems": "scripts/lab platforms does it"},
+                            "Other systems": "scripts/lab platforms does it",
+                            "Containers": "test_image.py builds and runs it with podman",
+                            "With XDP": "test_image.py starts a container with these rights",
+                            "Kubernetes": "needs a kubelet", "A replica set": "needs a kubelet",
+                            "With SR-IOV": "needs a kubelet and virtual functions"},
+    "start/first-node.md": dict.fromkeys(("The IOMMU", "Hugepages", "Binding a NIC"), "cards/tutorial.py runs them"),
     "start/migrating.md": {"Checking for module data": "needs a Redis with all its modules, which is not packaged"},
     "start/one-shard.md": {"Trying it on one machine": "test_quickstart.py runs them",
                            **dict.fromkeys(("Celery", "RQ", "Sidekiq", "BullMQ"), "test_replica_set_jobs.py runs them")},
     "start/hardware-report.md": {"Reporting on your hardware": "test_report.py runs the tool",
                                  "Offloads, a replica and a failover": "test_report.py runs the trials"},
     "operate/network.md": {"A dedicated NIC": "scripts/lab cards has PCI cards and hugepages"},
-    "start/containers.md": {"Building the image": "test_image.py builds it with podman",
-                            "With XDP": "test_image.py starts a container with these rights",
-                            "Running one container": "test_image.py runs it with podman",
-                            "Kubernetes": "needs a kubelet", "With SR-IOV": "needs a kubelet and virtual functions"},
     "operate/failover.md": {"The sentinel port": "test_sentinel_port.py sends this command"},
     "operate/backup.md": {"Users and TLS": "test_backup_restore.py defines these users"},
     "operate/security.md": {"Admitting a refused node": "a line of the log, whose command test_bus_members.py runs"},
@@ -74,7 +76,7 @@ def await_keys(machines, count=KEYS):
 
 
 def start_node(machine, *more):
-    (directives,), (start,) = (blocks("start/first-node.md", "Configuring"), blocks("start/first-node.md", "Starting"))
+    (directives,), (start,) = (blocks("start/installing.md", "Configuring"), blocks("start/installing.md", "Starting"))
     machine.append(CONFIG, "".join((directives, *more)))
     machine.run(start)
     machine.run(LOGIN)
@@ -82,14 +84,14 @@ def start_node(machine, *more):
 
 def start_cluster_node(machine, *more):
     require("nft")
-    directives, firewall = blocks("start/first-cluster.md", "Preparing each machine")
+    directives, firewall = blocks("start/first-cluster.md", "On separate machines")
     machine.run(firewall)
     start_node(machine, directives, *more)
 
 
 def add_replica(primary, replica, desk=None):
-    (add,) = blocks("start/first-cluster.md", "Adding replicas")
-    addresses = {"192.0.2.11": primary.address, "192.0.2.14": replica.address}
+    (add,) = blocks("operate/failover.md", "Adding a replica")
+    addresses = {"192.0.2.14": primary.address, "192.0.2.15": replica.address}
     (desk or replica).run(re.sub(r"192\.0\.2\.\d+", lambda match: addresses[match[0]], add))
 
 
@@ -131,8 +133,33 @@ def standalone_shard(machines):
 
 # ---- start ----
 
-def test_a_first_node():
-    (connect,) = blocks("start/first-node.md", "Connecting")
+def test_a_first_node_on_a_tap_and_over_virtio():
+    start, talk, replies = blocks("start/first-node.md", "On a tap")
+    measure, report, stop = blocks("start/first-node.md", "Measuring over virtio")
+    with Machines(1) as (machine,):
+        check_shown(replies + report, machine.run(start + talk + measure))
+        again = measure[measure.index("pollis-bench"):].replace("--load", "--pipeline 16 --seconds 1")
+        check_shown(report, machine.run(f"cd /tmp/first-node; {again}{stop}while [ -e pid ]; do sleep 0.1; done"))
+
+
+@pytest.mark.alone
+@pytest.mark.downloads
+@pytest.mark.timeout(3000)
+def test_a_first_node_on_an_emulated_card():
+    run_script("lab", "cards", "--card", "e1000e", "--lcores", "1", "--story", "tutorial")
+
+
+def test_a_first_cluster_on_taps():
+    shell, start, create, created = blocks("start/first-cluster.md", "Six nodes on taps")
+    kill, failover, restart, status, stop = blocks("start/first-cluster.md", "A failover")
+    with Machines(1) as (machine,):
+        output = machine.run(f"{shell.strip()} -ec {shlex.quote(start + create + kill + restart + stop)}")
+        for shown in (created + failover, status):
+            check_shown(shown, output)
+
+
+def test_the_service():
+    (connect,) = blocks("start/installing.md", "Connecting")
     (restart,) = blocks("operate/upgrading.md", "Restarting a node")
     with Machines(1) as (machine,):
         start_node(machine)
@@ -141,8 +168,7 @@ def test_a_first_node():
         assert client(machine).get("greeting") == "hello"
 
 
-def test_a_first_cluster():
-    (kill,) = blocks("start/first-cluster.md", "Trying a failover")
+def test_a_first_cluster_on_separate_machines():
     with Machines(4) as machines:
         first_cluster(machines)
         primary, replica = machines[0], machines[3]
@@ -150,7 +176,7 @@ def test_a_first_cluster():
             redis.Redis(primary.address, 16379, socket_connect_timeout=1).connection_pool.get_connection("")
         fill(primary)
         await_keys([replica])
-        primary.run(kill)
+        primary.run("kill -9 $(systemctl show -p MainPID --value pollis)")
         wait_until(lambda: role(replica) == "master" and role(primary) == "slave", "they have changed roles", 40,
                    tolerate=STARTING)
         await_keys([primary, replica])
@@ -239,7 +265,7 @@ def start_redis(machine, *directives):
 
 def test_migrating_with_downtime():
     copy, directives = blocks("start/migrating.md", "With downtime, on the same machine")
-    (start,) = blocks("start/first-node.md", "Starting")
+    (start,) = blocks("start/installing.md", "Starting")
     with Machines(1) as (machine,):
         start_redis(machine)
         fill(machine)

@@ -55,7 +55,7 @@ def install():
     on_copy("install", "-d", "-o", "pollis", "/run/pollis")
     with open(f"{COPY}/etc/pollis/pollis.conf", "a", encoding="utf-8") as f:
         f.write(f"ip {NODE_IP}/24\neal-args --lcores {shape().lcores()} --no-huge -m 1024 --no-pci --vdev net_tap0,iface=dtap0\ncluster-enabled yes\n")
-        f.write("protected-mode no\nunixsocket /run/pollis/pollis.sock\n")  # the socket of first-node.md
+        f.write("protected-mode no\nunixsocket /run/pollis/pollis.sock\n")  # the socket of installing.md
     manager = socket.socket(socket.AF_UNIX, socket.SOCK_DGRAM)
     manager.bind(f"{COPY}/run/notify")
     os.chmod(f"{COPY}/run/notify", 0o777)
