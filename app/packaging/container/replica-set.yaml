@@ -1,5 +1,5 @@
 # A replica set of three Pollis nodes, and two HAProxy pods that lead to its primary. All meet the
-# Pod Security level "restricted". containers.md in the manual has the steps. Change the lines
+# Pod Security level "restricted". installing.md in the manual has the steps. Change the lines
 # marked "yours".
 apiVersion: v1
 kind: ConfigMap

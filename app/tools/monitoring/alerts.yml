@@ -334,7 +334,7 @@ groups:
         annotations:
           summary: >-
             A node has set a file aside, which may have the last copy of some keys. Check that the
-            cluster has those keys, or else recover them as slot-migration.md and append-only.md
+            cluster has those keys, or else recover them as slot-migration.md and durability.md
             describe. Then move the file out of dir.
 
       - alert: PollisNodesIgnored
