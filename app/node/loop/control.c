@@ -208,6 +208,8 @@ static void
 end_loading(struct local_node *node)
 {
 	const struct rdb_load *load = &node->persist->load;
+	if (node->failed) /* check_damage() may see the end of the load before this mail */
+		return;
 	if (load->error[0] != '\0') {
 		log_warning("%s", load->error);
 		node->failed = true;
