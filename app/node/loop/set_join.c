@@ -10,6 +10,7 @@
 #include "app/node/cluster/cluster_node.h"
 #include "app/sys/threads/log.h"
 #include "cluster/core/view.h"
+#include "cluster/sync/witness.h"
 #include "proto/base/elapsed.h"
 
 #define LOOK_US      200000 /* between two looks at the view, and two surveys */
@@ -21,6 +22,7 @@ struct look {
 	const struct set_join *join;
 	const struct node_id *wanted; /* may be NULL */
 	bool knows_wanted, is_new;
+	bool was_released;       /* the roster no longer names the replaced node */
 	struct node_id replaced; /* a node that has lost its address to another; nobody: none */
 	uint64_t forgetters;     /* as surveyor.whom */
 };
@@ -51,6 +53,8 @@ inspect(void *owner, const struct cluster *c, uint64_t failed_saves)
 		else if (i < SURVEY_PEERS_MAX && has_forgotten_us(c, n, look->join->config))
 			look->forgetters |= UINT64_C(1) << i;
 	}
+	const struct roster *roster = witness_roster(c);
+	look->was_released = roster->exists && !roster_names(roster, &look->replaced);
 }
 
 static struct look
@@ -147,6 +151,14 @@ has_lease(const struct set_join *join)
 	       !(atomic_load(&join->repl->group->closed) & GROUP_NO_SYNC_READS);
 }
 
+/* A replica can miss its primary's FORGET if that primary crashes right afterwards. */
+static bool
+may_forget(const struct set_join *join, const struct look *look)
+{
+	return look->is_new || has_lease(join) ||
+	       (look->was_released && set_state_of(join->repl->group) == SET_REPLICA);
+}
+
 void
 set_join_turn(struct set_join *join, uint64_t now_us)
 {
@@ -163,7 +175,7 @@ set_join_turn(struct set_join *join, uint64_t now_us)
 	struct look look = look_at_view(join, NULL);
 	if (set_state_of(join->repl->group) == SET_PRIMARY)
 		atomic_store(&join->repl->set.is_founding, false);
-	if (!node_id_is_nobody(&look.replaced) && (look.is_new || has_lease(join))) {
+	if (!node_id_is_nobody(&look.replaced) && may_forget(join, &look)) {
 		log_notice("Forgetting node %.*s, because another node answers at its address",
 			   NODE_ID_LEN, (const char *)look.replaced.bytes);
 		run_on_node(join, SPAN("FORGET"), &look.replaced);
