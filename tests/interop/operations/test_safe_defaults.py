@@ -135,8 +135,9 @@ def test_a_cluster_with_tls_sends_masterauth_only_through_tls(given, port, tmp_p
         lab.ask(2, "CLUSTER", "MEET", lab.address(1)[0], TLS_PORT)
         wait_until(lambda: lab.replicate(1, 2) is None, "2 knows 1", tolerate=(Refusal,))
         wait_until(lambda: "master_link_status:up" in lab.text(2, "INFO", "replication"), "2 is in sync")
-        logins = [line for line in lab.text(1, "CLIENT", "LIST").splitlines() if " user=copy " in line]
-        assert logins and all(f" laddr={lab.address(1)[0]}:{port} " in line for line in logins), logins
+        logins = wait_until(lambda: [line for line in lab.text(1, "CLIENT", "LIST").splitlines() if " user=copy " in line],
+                            "2 is connected; it connects anew when it learns the primary's other port")
+        assert all(f" laddr={lab.address(1)[0]}:{port} " in line for line in logins), logins
 
 
 # ---- files ----
