@@ -86,6 +86,7 @@ struct turn {
 	uint64_t most_units;      /* of one turn, since CONFIG RESETSTAT */
 	bool wire_is_behind;      /* frames wait to be received or sent */
 	unsigned long_calls;      /* that have run; they are those that are not short */
+	uint64_t long_call_ticks; /* for each of them, in the last turn that had any */
 	struct turn_call slowest; /* ticks 0: none */
 	uint64_t phase_ticks[PHASE_COUNT];
 };
@@ -129,5 +130,8 @@ void turn_mark_call(struct server *server, const struct call *call, uint64_t too
 /* Returns whether commands that are not short have to wait for a later turn (rules
  * "Commands run to the end" and "Held turns"). */
 bool turn_is_full(const struct server *server);
+/* Returns whether so many calls that are not short are likely to spend the share. Further ones would
+ * be parsed in vain. */
+bool turn_is_filled_by(const struct server *server, unsigned calls);
 bool turn_is_held(const struct server *server);
 void turn_note_long_call(struct server *server);

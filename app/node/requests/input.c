@@ -65,6 +65,14 @@ has_unread(const struct client *client)
 	return conn_unread(client->conn) != (client->input != NULL ? 0 : client->taken);
 }
 
+/* Returns whether calls that follow this last one of the group would wait for a later turn. */
+static ALWAYS_INLINE bool
+ends_group(const struct serve *serve, const struct call *call)
+{
+	return call->admitted && !command_is_short(call->command) &&
+	       (serve_must_yield(serve, call) || turn_is_filled_by(serve->of.server, serve->count));
+}
+
 /* Adds commands of the client's source to the group. Returns the status of the first that it cannot
  * parse, or RESP_OK if the group has to run first. */
 static ALWAYS_INLINE enum resp_status
@@ -97,7 +105,7 @@ fill_group(struct serve *serve, struct client *client, struct resp_command *comm
 			return RESP_OK;
 		}
 		serve_add_call(serve, client, command);
-		if (alone || serve_must_yield(serve, call))
+		if (alone || ends_group(serve, call))
 			return RESP_OK;
 	}
 	command->want = 0;

@@ -105,6 +105,27 @@ START_TEST(long_calls_end_with_the_quantum_unless_they_are_quick)
 }
 END_TEST
 
+static unsigned
+group_after_calls_of(uint64_t ticks_of_each)
+{
+	unsigned calls = 1;
+	long_calls_in_a_turn(ticks_of_each);
+	turn_begin(server(), now);
+	while (calls < CALL_GROUP_MAX && !turn_is_filled_by(server(), calls))
+		calls++;
+	return calls;
+}
+
+START_TEST(a_group_has_only_as_many_long_calls_as_will_run)
+{
+	open_server();
+	ck_assert_uint_eq(group_after_calls_of(100 * PER_US), 1);
+	ck_assert_uint_eq(group_after_calls_of(3 * PER_US), long_calls_in_a_turn(3 * PER_US));
+	ck_assert_uint_eq(group_after_calls_of(PER_US), CALL_GROUP_MAX);
+	server_fixture_close(d);
+}
+END_TEST
+
 START_TEST(a_slow_call_begins_only_if_half_of_it_fits)
 {
 	open_server();
@@ -173,6 +194,7 @@ main(void)
 			 jobs_divide_a_quantum_or_the_time_of_the_commands,
 			 an_old_debt_is_paid_a_quantum_at_a_time,
 			 long_calls_end_with_the_quantum_unless_they_are_quick,
+			 a_group_has_only_as_many_long_calls_as_will_run,
 			 a_slow_call_begins_only_if_half_of_it_fits,
 			 expiry_takes_a_quantum_in_each_turn, freeing_takes_a_quantum_in_each_turn);
 }
