@@ -710,7 +710,8 @@ const struct risk risk_table[] = {
 	{"takeover_needed", RISK_CRITICAL, takeover_needed, CLUSTER, 0, "PollisTakeoverNeeded", 0,
 	 "No member of a shard can take over by itself",
 	 "Run CLUSTER FAILOVER TAKEOVER on the node with the greatest sync_epoch, and among equals "
-	 "the greatest master_repl_offset. Check its DBSIZE first: writes that it lacks are lost."},
+	 "the greatest master_repl_offset. Check its INFO keyspace first: writes that it lacks are "
+	 "lost."},
 	{"shard_stopped", RISK_CRITICAL, shard_stopped, CLUSTER, 0, "PollisShardStopped", 60,
 	 "A shard refuses writes",
 	 "If census_needed, takeover_needed or replica_outside is reported too, follow that. "

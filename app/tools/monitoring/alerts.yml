@@ -146,7 +146,7 @@ groups:
           summary: >-
             No member of a shard can take over by itself. Run CLUSTER FAILOVER TAKEOVER on the node
             with the greatest sync_epoch, and among equals the greatest master_repl_offset. Check
-            its DBSIZE first: writes that it lacks are lost.
+            its INFO keyspace first: writes that it lacks are lost.
 
       - alert: PollisShardStopped
         expr: redis_cluster_risk_shard_stopped{job="pollis"} == 1
