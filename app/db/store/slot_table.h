@@ -7,9 +7,8 @@
  *     lcore_ports[node] first:16 count:8   of a node whose data lcores have ports
  *     tls_ports[node]   the port for TLS clients; 0: that of the endpoint
  *
- * It holds no pointers, so another process may map it at any address (app/tools/slots). The caller
- * provides the memory: a memzone in the node, aligned_alloc() in a test. Giving a slot away is
- * complete when its lcore has answered the fence that control mails it.
+ * It holds no pointers. The caller provides the memory: a memzone in the node, aligned_alloc() in a
+ * test. Giving a slot away is complete when its lcore has answered the fence that control mails it.
  */
 #pragma once
 #include <stdatomic.h>
@@ -20,7 +19,7 @@
 #include "proto/base/lcore_ports.h"
 #include "proto/base/limits.h"
 
-/* Name of the memzone, with the number of the node's port: other processes attach to it. */
+/* Name of the memzone, with the number of the node's port. telemetry.c looks it up. */
 #define SLOT_TABLE_ZONE    "pollis_slots_%u"
 #define SLOT_TABLE_NODES   4096u
 #define SLOT_ENDPOINT_MAX  280u /* a hostname, a colon, a port and a zero; a multiple of eight */
