@@ -650,7 +650,7 @@ def test_turning_the_append_only_file_on():
 
 def test_replacing_a_host():
     (add,) = blocks("operate/failover.md", "Adding a replica")
-    note, forget = blocks("operate/failover.md", "Replacing a host")
+    note, forget, _ = blocks("operate/failover.md", "Replacing a host")
     with Machines(5) as (*machines, new):
         first_cluster(machines)
         lost, *others, successor = machines
@@ -664,6 +664,43 @@ def test_replacing_a_host():
         members = {f"{machine.address}:6379" for machine in (*others, successor, new)}
         wait_until(lambda: all(set(client(machine).cluster("NODES")) == members for machine in (*others, successor, new)),
                    "the new node has replaced the lost one everywhere", 40)
+
+
+def test_replacing_a_host_of_a_replica_set():
+    directives, start, create = blocks("start/one-shard.md", "Setting up three machines")
+    *_, change_list = blocks("operate/failover.md", "Replacing a host")
+    with Machines(4) as (*machines, new):
+        lost, *others = machines
+        for machine in machines:
+            machine.append(CONFIG, directives)
+            machine.run(start)
+        wait_until(lambda: client(lost).info()["sync_waits_for"] == "init", "the nodes see each other")
+        lost.run(create)
+        fill(lost)
+        lost.run("systemctl stop pollis")
+        primary, = wait_until(lambda: [machine for machine in others if role(machine) == "master"], "a failover", 40)
+        new.append(CONFIG, directives.replace(lost.address, new.address))
+        new.run(start)
+        for machine in others:
+            machine.run(change_list)
+        lost_id, = re.findall(r"\(ID (\w+)\)", primary.run(f"pollis-status {primary.address} || true"))
+        primary.run(f"redis-cli -e CLUSTER FORGET {lost_id}")
+        wait_until(lambda: "OK: 1 shard, 3 nodes" in new.run(f"pollis-status {new.address} || true"), "the set is complete", 40)
+        await_keys([*others, new])
+
+
+@pytest.mark.parametrize("page", ["operate/durability.md", "operate/troubleshooting.md"])
+def test_counting_the_keys_of_a_stopped_shard(page):
+    """Its primary refuses DBSIZE."""
+    (command,) = re.findall(r"\*\*Check its `(.*?)`", (MANUAL / page).read_text())
+    with Machines(3) as machines:
+        sync_shard(machines)
+        primary, *replicas = machines
+        fill(primary)
+        for replica in replicas:
+            replica.run("systemctl stop pollis")
+        wait_until(lambda: client(primary).info()["sync_lease_ms"] <= 0, "the lease has ended", 40)
+        assert f"keys={KEYS}," in primary.run(f"redis-cli {command}")
 
 
 def test_moving_slots():
