@@ -26,19 +26,13 @@
 #define SYN_RETRIES        127 /* the most that the kernel takes */
 #define STATE_SYN_SENT     2   /* in tcpi_state */
 
-static bool
-set_option(int fd, int name, int value)
-{
-	return setsockopt(fd, IPPROTO_TCP, name, &value, sizeof(value)) == 0;
-}
-
 /* The kernel's own patience is a number of timeouts, which would now soon be used up. */
 static void
 limit(struct backoff *backoff, int fd, uint64_t now_us)
 {
 	uint64_t end_ms = sooner(elapsed(backoff->calm_us, now_us) / 1000 + LEAD_MS, GIVE_UP_MS);
-	bool is_capped = set_option(fd, TCP_RTO_MAX_MS, RTO_MAX_MS);
-	set_option(fd, TCP_USER_TIMEOUT, is_capped ? GIVE_UP_MS : (int)end_ms);
+	bool is_capped = tcp_socket_set(fd, IPPROTO_TCP, TCP_RTO_MAX_MS, RTO_MAX_MS);
+	tcp_socket_set(fd, IPPROTO_TCP, TCP_USER_TIMEOUT, is_capped ? GIVE_UP_MS : (int)end_ms);
 	backoff->is_limited = true;
 }
 
@@ -47,8 +41,8 @@ backoff_release(struct backoff *backoff, int fd)
 {
 	if (!backoff->is_limited)
 		return;
-	set_option(fd, TCP_USER_TIMEOUT, 0);
-	set_option(fd, TCP_RTO_MAX_MS, DEFAULT_RTO_MAX_MS);
+	tcp_socket_set(fd, IPPROTO_TCP, TCP_USER_TIMEOUT, 0);
+	tcp_socket_set(fd, IPPROTO_TCP, TCP_RTO_MAX_MS, DEFAULT_RTO_MAX_MS);
 	backoff->is_limited = false;
 }
 
@@ -67,7 +61,7 @@ backoff_check(struct backoff *backoff, int fd, uint64_t now_us)
 	getsockopt(fd, IPPROTO_TCP, TCP_INFO, &info, &(socklen_t){sizeof(info)});
 	if (info.tcpi_state == STATE_SYN_SENT) {
 		if (!backoff->is_limited)
-			set_option(fd, TCP_SYNCNT, SYN_RETRIES);
+			tcp_socket_set(fd, IPPROTO_TCP, TCP_SYNCNT, SYN_RETRIES);
 		limit(backoff, fd, now_us);
 		return BACKOFF_WAITING;
 	}

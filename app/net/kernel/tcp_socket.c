@@ -12,10 +12,10 @@
 #define KEEPALIVE_PROBES 3
 #define COUNT_ATTEMPTS   1000
 
-static void
-set_option(int fd, int level, int name, int value)
+bool
+tcp_socket_set(int fd, int level, int name, int value)
 {
-	setsockopt(fd, level, name, &value, sizeof(value));
+	return setsockopt(fd, level, name, &value, sizeof(value)) == 0;
 }
 
 /* A server can listen on the source port of a connection only if both have SO_REUSEADDR. */
@@ -24,7 +24,7 @@ open_for(const union socket_address *address)
 {
 	int fd = socket(address->any.sa_family, SOCK_STREAM | SOCK_NONBLOCK | SOCK_CLOEXEC, 0);
 	if (fd >= 0)
-		set_option(fd, SOL_SOCKET, SO_REUSEADDR, true);
+		tcp_socket_set(fd, SOL_SOCKET, SO_REUSEADDR, true);
 	return fd;
 }
 
@@ -54,12 +54,12 @@ tcp_socket_listen(const union socket_address *at, struct tcp_listen_options opti
 	int fd = open_for(at);
 	if (fd < 0)
 		return -errno;
-	set_option(fd, IPPROTO_IP, IP_FREEBIND, options.may_be_missing);
+	tcp_socket_set(fd, IPPROTO_IP, IP_FREEBIND, options.may_be_missing);
 	tcp_socket_prepare(fd, options.keepalive_s);
 	if (options.mark != 0)
-		set_option(fd, SOL_SOCKET, SO_MARK, (int)options.mark);
+		tcp_socket_set(fd, SOL_SOCKET, SO_MARK, (int)options.mark);
 	if (at->any.sa_family == AF_INET6)
-		set_option(fd, IPPROTO_IPV6, IPV6_V6ONLY, true);
+		tcp_socket_set(fd, IPPROTO_IPV6, IPV6_V6ONLY, true);
 	return bind(fd, &at->any, sizeof(*at)) == 0 && listen(fd, options.backlog) == 0
 		       ? fd
 		       : give_up(fd);
@@ -75,7 +75,7 @@ tcp_socket_filter(int fd, int program)
 void
 tcp_socket_unfilter(int fd)
 {
-	set_option(fd, SOL_SOCKET, SO_DETACH_BPF, 0);
+	tcp_socket_set(fd, SOL_SOCKET, SO_DETACH_BPF, 0);
 }
 
 static int
@@ -97,7 +97,7 @@ tcp_socket_connect_from(const union socket_address *from, const union socket_add
 	int fd = open_for(to);
 	if (fd < 0)
 		return -errno;
-	set_option(fd, IPPROTO_IP, IP_BIND_ADDRESS_NO_PORT, true);
+	tcp_socket_set(fd, IPPROTO_IP, IP_BIND_ADDRESS_NO_PORT, true);
 	fd = bind(fd, &from->any, sizeof(*from)) == 0 ? begin_attempt(fd, to) : give_up(fd);
 	return fd >= 0 ? fd : tcp_socket_connect(to);
 }
@@ -106,14 +106,14 @@ void
 tcp_socket_prepare(int fd, uint32_t keepalive_s)
 {
 	int idle_s = (int)(keepalive_s < KEEPALIVE_MAX_S ? keepalive_s : KEEPALIVE_MAX_S);
-	set_option(fd, IPPROTO_TCP, TCP_NODELAY, true);
-	set_option(fd, SOL_SOCKET, SO_KEEPALIVE, idle_s != 0);
+	tcp_socket_set(fd, IPPROTO_TCP, TCP_NODELAY, true);
+	tcp_socket_set(fd, SOL_SOCKET, SO_KEEPALIVE, idle_s != 0);
 	if (idle_s == 0)
 		return;
-	set_option(fd, IPPROTO_TCP, TCP_KEEPIDLE, idle_s);
-	set_option(fd, IPPROTO_TCP, TCP_KEEPINTVL,
-		   idle_s > KEEPALIVE_PROBES ? idle_s / KEEPALIVE_PROBES : 1);
-	set_option(fd, IPPROTO_TCP, TCP_KEEPCNT, KEEPALIVE_PROBES);
+	tcp_socket_set(fd, IPPROTO_TCP, TCP_KEEPIDLE, idle_s);
+	tcp_socket_set(fd, IPPROTO_TCP, TCP_KEEPINTVL,
+		       idle_s > KEEPALIVE_PROBES ? idle_s / KEEPALIVE_PROBES : 1);
+	tcp_socket_set(fd, IPPROTO_TCP, TCP_KEEPCNT, KEEPALIVE_PROBES);
 }
 
 int

@@ -26,6 +26,8 @@ int tcp_socket_connect(const union socket_address *to);
 /* As in Redis, the kernel chooses the source after all if this one fails at once. */
 int tcp_socket_connect_from(const union socket_address *from, const union socket_address *to);
 
+/* Sets an option that is an int. Returns false if the kernel refuses it. */
+bool tcp_socket_set(int fd, int level, int name, int value);
 /* Turns off Nagle's algorithm, and sets the keepalive as stack_set_keepalive() does. */
 void tcp_socket_prepare(int fd, uint32_t keepalive_s);
 /* Returns and clears the errno that has ended the connection, or 0. */

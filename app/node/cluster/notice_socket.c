@@ -14,6 +14,7 @@
 #include <sys/socket.h>
 #include <unistd.h>
 
+#include "app/net/kernel/tcp_socket.h"
 #include "app/sys/threads/socket_address.h"
 #include "proto/inet/packet.h"
 
@@ -73,16 +74,10 @@ notice_socket_take(int fd, uint8_t notice[NOTICE_LEN])
 /* ---- sending ---- */
 
 static bool
-set_option(int fd, int name, int value)
-{
-	return setsockopt(fd, IPPROTO_TCP, name, &value, sizeof(value)) == 0;
-}
-
-static bool
 read_queue_end(int fd, int queue, uint32_t *seq)
 {
 	socklen_t len = sizeof(*seq);
-	return set_option(fd, TCP_REPAIR_QUEUE, queue) &&
+	return tcp_socket_set(fd, IPPROTO_TCP, TCP_REPAIR_QUEUE, queue) &&
 	       getsockopt(fd, IPPROTO_TCP, TCP_QUEUE_SEQ, seq, &len) == 0;
 }
 
@@ -93,11 +88,12 @@ read_numbers(int fd, uint32_t *snd_nxt, uint32_t *rcv_nxt)
 {
 	const int on = 1;
 	int unsent = 0;
-	if (ioctl(fd, SIOCOUTQNSD, &unsent) < 0 || !set_option(fd, TCP_REPAIR, TCP_REPAIR_ON))
+	if (ioctl(fd, SIOCOUTQNSD, &unsent) < 0 ||
+	    !tcp_socket_set(fd, IPPROTO_TCP, TCP_REPAIR, TCP_REPAIR_ON))
 		return false;
 	bool known = read_queue_end(fd, TCP_SEND_QUEUE, snd_nxt) &&
 		     read_queue_end(fd, TCP_RECV_QUEUE, rcv_nxt);
-	set_option(fd, TCP_REPAIR, TCP_REPAIR_OFF_NO_WP);
+	tcp_socket_set(fd, IPPROTO_TCP, TCP_REPAIR, TCP_REPAIR_OFF_NO_WP);
 	setsockopt(fd, SOL_SOCKET, SO_REUSEADDR, &on, sizeof(on));
 	*snd_nxt -= (uint32_t)unsent;
 	return known;
