@@ -213,20 +213,17 @@ command_failover(struct request *r)
 	};
 	/* clang-format on */
 	enum manual_form form = MANUAL_DEFAULT;
-	/* A primary names one of the replicas that read its stream: with FORCE when it shuts down,
-	 * as Valkey does, and without for SENTINEL FAILOVER. */
-	bool names =
-		r->facts->from_primary && r->argc >= 4 && request_is(r, r->argc - 2, "replicaid");
-	uint32_t argc = names ? r->argc - 2 : r->argc;
-	if (names && request_node(r, r->argc - 1) != 0) {
+	/* A Valkey primary that shuts down names one of the replicas that read its stream. */
+	bool names = r->facts->from_primary && r->argc == 5 && request_is(r, 3, "replicaid");
+	if (names && request_node(r, 4) != 0) {
 		reply_ok(r);
 		return;
 	}
-	if (argc > 3) {
+	if (r->argc > 3 && !names) {
 		reply_no_such_form(r);
 		return;
 	}
-	if (argc == 3) {
+	if (r->argc >= 3) {
 		if (request_is(r, 2, "force")) {
 			form = MANUAL_FORCE;
 		} else if (request_is(r, 2, "takeover")) {

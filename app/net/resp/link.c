@@ -163,6 +163,15 @@ link_auth_words(const struct config *config, struct span argv[3])
 
 /* ---- receiving ---- */
 
+bool
+link_log_in(struct link *link, const struct config *config)
+{
+	struct span auth[3];
+	uint32_t count = link_auth_words(config, auth);
+	return config_primary_password(config).len == 0 ||
+	       link_send_command(link, auth, count, count);
+}
+
 const char *
 link_read_line(struct link *link)
 {

@@ -78,6 +78,8 @@ bool link_send_command(struct link *link, const struct span *argv, uint32_t coun
 bool link_send_words(struct link *link, const struct span *argv, uint32_t count);
 /* Makes AUTH with masteruser and masterauth, and returns the number of its words. */
 uint32_t link_auth_words(const struct config *config, struct span argv[3]);
+/* Sends that AUTH if there is a password. It returns as link_send_command() does. */
+bool link_log_in(struct link *link, const struct config *config);
 
 /* Returns the next whole line without its end, or NULL. It is valid until the next call. */
 const char *link_read_line(struct link *link);

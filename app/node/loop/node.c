@@ -545,6 +545,12 @@ pass_to_sentinel(void *local_node, struct conn *conn, uint64_t now_us)
 	sentinel_port_notice(((struct local_node *)local_node)->sentinel, conn, now_us);
 }
 
+static bool
+hand_over(void *repl, const struct node_id *successor, uint64_t until_us)
+{
+	return set_handover_begin(repl, successor, until_us);
+}
+
 static int
 create_sentinel(struct local_node *node)
 {
@@ -559,6 +565,8 @@ create_sentinel(struct local_node *node)
 		.logins = &node->group.logins,
 		.lease_until_us = &node->repl->fences.lease_until_us,
 		.is_leaving = &node->group.shutting_down,
+		.hand_over = hand_over,
+		.repl = node->repl,
 	});
 	return node->sentinel != NULL ? 0 : -ENOMEM;
 }

@@ -209,23 +209,49 @@ may_fail_over(void *sentinel_port, struct sentinel_session *session)
 	return false;
 }
 
+/* Our own users stand in for the successor's. */
+static bool
+may_hand_over(const struct sentinel_port *port)
+{
+	struct span password = config_primary_password(port->of.config);
+	struct span user = span_of(port->of.config->masteruser);
+	node_logins_lock(port->of.logins);
+	bool may = node_logins_may_fail_over(
+		port->of.logins, user.len > 0 && password.len > 0 ? user : SPAN("default"),
+		password, false);
+	node_logins_unlock(port->of.logins);
+	return may;
+}
+
+static void
+hand_over(const struct sentinel_port *port, struct resp_writer *w)
+{
+	const struct sentinel_view *view = &port->view;
+	uint64_t until_us = port->now_us + view->failover_timeout_ms * 1000;
+	struct node_id successor;
+	memcpy(successor.bytes, view->members[view->successor].id, NODE_ID_LEN);
+	if (!may_hand_over(port))
+		resp_error(w, "ERR masteruser may not run CLUSTER FAILOVER. Allow that, or send "
+			      "SENTINEL FAILOVER to a replica");
+	else if (!port->of.hand_over(port->of.repl, &successor, until_us))
+		resp_error(w, SENTINEL_ERROR_IN_PROGRESS);
+	else
+		resp_ok(w);
+}
+
 /* A replica takes over itself. A primary asks its best replica to. */
 static void
 fail_over(void *sentinel_port, struct resp_writer *w)
 {
 	struct sentinel_port *port = sentinel_port;
-	struct sentinel_view *view = &port->view;
-	const struct span argv[] = {SPAN("CLUSTER"), SPAN("FAILOVER"), SPAN("REPLICAID"),
-				    span_of(view->members[view->successor].id)};
+	const struct span argv[] = {SPAN("CLUSTER"), SPAN("FAILOVER")};
 	uint32_t errors = w->errors;
-	if (view->primary == 0) {
-		port->of.hooks.replicate(port->of.hooks.owner, argv, RTE_DIM(argv));
-		resp_ok(w);
-	} else {
+	if (port->view.primary == 0)
+		hand_over(port, w);
+	else
 		cluster_node_command(port->of.cluster,
 				     &(struct cluster_call){.argv = argv, .argc = 2}, w);
-	}
-	view->fails_over = w->errors == errors;
+	port->view.fails_over = w->errors == errors;
 }
 
 /* ---- turns ---- */

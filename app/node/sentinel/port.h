@@ -31,6 +31,9 @@ struct sentinel_port_options {
 	struct node_logins *logins;
 	const _Atomic uint64_t *lease_until_us; /* ours, as a primary */
 	const _Atomic bool *is_leaving;
+	/* As set_handover_begin() of app/data/repl/set/handover.h. */
+	bool (*hand_over)(void *repl, const struct node_id *successor, uint64_t until_us);
+	void *repl;
 };
 
 /* Returns NULL without memory. What options points to must outlive the port's last turn. */

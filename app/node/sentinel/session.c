@@ -262,7 +262,7 @@ run_failover(const struct request *r)
 		resp_error(r->w, "NOAUTH SENTINEL FAILOVER needs AUTH with the password of a user "
 				 "who may run CLUSTER FAILOVER");
 	else if (r->view->fails_over)
-		resp_error(r->w, "INPROG Failover already in progress");
+		resp_error(r->w, SENTINEL_ERROR_IN_PROGRESS);
 	else if (r->view->successor == SENTINEL_NO_MEMBER)
 		resp_error(r->w, "NOGOODSLAVE No suitable replica to promote");
 	else

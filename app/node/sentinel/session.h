@@ -13,7 +13,8 @@
 #include "app/node/sentinel/subscriptions.h"
 #include "proto/resp/parser.h"
 
-#define SENTINEL_ARGS_MAX 10u
+#define SENTINEL_ARGS_MAX          10u
+#define SENTINEL_ERROR_IN_PROGRESS "INPROG Failover already in progress"
 
 struct sentinel_session {
 	uint64_t id;

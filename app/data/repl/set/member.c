@@ -133,6 +133,7 @@ set_member_turn(struct repl_lcore *l)
 	watch_replica(l);
 	watch_primary(l);
 	survey_turn(l);
+	set_handover_turn(l);
 }
 
 uint64_t
@@ -142,7 +143,8 @@ set_member_next_at(const struct repl_lcore *l)
 	if (!is_in_charge(l))
 		return UINT64_MAX;
 	bool watches = m->follows_since_us != 0 || m->stopped_since_us != 0;
-	return sooner(watches ? l->now_us + WATCH_US : UINT64_MAX, survey_next_at(l));
+	return sooner(watches ? l->now_us + WATCH_US : UINT64_MAX,
+		      sooner(survey_next_at(l), set_handover_next_at(l)));
 }
 
 void
@@ -151,5 +153,6 @@ set_member_stop(struct repl_lcore *l)
 	if (!is_in_charge(l))
 		return;
 	survey_stop(l);
+	set_handover_stop(l);
 	l->node->set.has_stopped = true;
 }

@@ -12,6 +12,7 @@
  *   once for its reads, so that an operator can work with it.
  */
 #pragma once
+#include "app/data/repl/set/handover.h"
 #include "app/data/repl/set/survey.h"
 
 #define SET_CATCH_UP_US 3000000
@@ -24,6 +25,7 @@ struct set_member {
 	_Atomic enum set_wait wait;    /* of a new node; the control lcore writes it */
 	_Atomic bool is_founding;      /* likewise; see rule "One founder" */
 	struct surveyor surveyor;
+	struct set_handover handover;
 	/* The rest is data lcore 1's. A time of 0 means that the state does not hold. */
 	uint64_t follows_since_us, stopped_since_us;
 	uint32_t

@@ -7,7 +7,6 @@
 #include "app/data/repl/repl.h"
 #include "app/data/stream/peers.h"
 #include "app/db/config/ports.h"
-#include "app/db/config/set_settings.h"
 #include "app/db/exec/handler.h"
 #include "app/sys/threads/resolver.h"
 
@@ -87,13 +86,10 @@ dial(struct repl_lcore *l, struct link *link, const struct set_address *member,
 static enum question_stage
 ask(const struct repl_lcore *l, struct link *link)
 {
-	const struct config *config = server_config(l->server);
 	const struct span info[] = {SPAN("INFO"), SPAN("replication")};
-	struct span auth[3];
 	if (!link->connected)
 		return link->peer_done ? QUESTION_OVER : QUESTION_CONNECTS;
-	uint32_t count = link_auth_words(config, auth);
-	if (config_primary_password(config).len > 0 && !link_send_command(link, auth, count, count))
+	if (!link_log_in(link, server_config(l->server)))
 		return QUESTION_OVER;
 	return link_send_command(link, info, 2, 2) ? QUESTION_SENT : QUESTION_OVER;
 }
