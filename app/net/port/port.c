@@ -25,6 +25,7 @@
 #include "app/sys/threads/log.h"
 #include "app/sys/threads/tsan.h"
 #include "proto/base/counter.h"
+#include "proto/base/number.h"
 #include "proto/inet/ipv6.h"
 
 #define POOL_CACHE 256
@@ -38,17 +39,35 @@
 #define START_TRIES  100
 #define START_GAP_US 10000
 
-/* Writes the names of all ports, each behind a blank. */
+/* Takes a port's name or number. */
+static bool
+look_up(const char *name, uint16_t *port_id)
+{
+	int64_t number;
+	if (!number_parse((const uint8_t *)name, strlen(name), &number))
+		return rte_eth_dev_get_port_by_name(name, port_id) == 0;
+	*port_id = (uint16_t)number;
+	return number == *port_id && rte_eth_dev_is_valid_port(*port_id);
+}
+
+/* Writes what look_up() takes for each port, behind a blank. The ports of a device with several
+ * have other names than that device. They are shown by number, because DPDK 26.11 is announced to
+ * change rte_eth_dev_get_name_by_port(). */
 static void
 list_ports(char names[PORT_ERROR_MAX])
 {
 	struct rte_eth_dev_info info;
 	names[0] = '\0';
 	for (uint16_t id = 0; id < RTE_MAX_ETHPORTS; id++) {
+		if (!rte_eth_dev_is_valid_port(id) || rte_eth_dev_info_get(id, &info) != 0)
+			continue;
+		const char *device = rte_dev_name(info.device);
 		size_t len = strlen(names);
-		if (rte_eth_dev_is_valid_port(id) && rte_eth_dev_info_get(id, &info) == 0)
-			snprintf(names + len, PORT_ERROR_MAX - len, " %s",
-				 rte_dev_name(info.device));
+		uint16_t found;
+		if (look_up(device, &found) && found == id)
+			snprintf(names + len, PORT_ERROR_MAX - len, " %s", device);
+		else
+			snprintf(names + len, PORT_ERROR_MAX - len, " %u (on %s)", id, device);
 	}
 }
 
@@ -56,7 +75,7 @@ int
 port_find(const char *name, uint16_t *port_id, char error[PORT_ERROR_MAX])
 {
 	char names[PORT_ERROR_MAX];
-	if (name[0] != '\0' && rte_eth_dev_get_port_by_name(name, port_id) == 0)
+	if (name[0] != '\0' && look_up(name, port_id))
 		return 0;
 	list_ports(names);
 	if (name[0] != '\0') {

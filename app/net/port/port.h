@@ -62,9 +62,9 @@ struct port {
 	struct port_queue queues[PORT_QUEUES_MAX];
 };
 
-/* name: as EAL has it, 0000:18:00.0 or net_tap0; "": the first bond, or else the first port that no
- * other one has taken over, with a warning in the log if there are several. Returns 0, or negative
- * errno with one line in error. */
+/* name: as EAL has it, 0000:18:00.0 or net_tap0, or the port's number; "": the first bond, or else
+ * the first port that no other one has taken over, with a warning in the log if there are several.
+ * Returns 0, or negative errno with one line in error. */
 int port_find(const char *name, uint16_t *port_id, char error[PORT_ERROR_MAX]);
 /* Creates the pools, starts the device, and waits up to 3 s for its link. A device that refuses the
  * plan's queues gets fewer: see port->plan. private_size: bytes of the private area of every data

@@ -40,6 +40,7 @@ CASES = [
     (EAL + ["-l", "0,1", "--vdev", "net_vhost0,iface=/nonexistent/s", "--", *IP], "failed to start"),
     (EAL + ["-l", "0,1", "-a", "0000:99:00.0", "--", *IP], "no port: no PCI device has the address 0000:99:00.0"),
     (EAL + ["-l", "0,1", "-d", "/nonexistent.so", "--", *IP], "/nonexistent.so: cannot open shared object file"),
+    (EAL + ["-l", "0,1", "--vdev", "net_null0", "--", *IP, "--device", "1"], "no port is named 1: available ports: net_null0"),
     (EAL + ["-l", "0,1", "--vdev", "net_null0", "--", *IP, "--device", "net_tap7"], "no port is named net_tap7: available ports: net_null0"),
     (EAL + ["-l", "0,1", "--vdev", "net_null0", "--", *IP, "--profile", "nosuch"], "no profile nosuch.conf"),
     (EAL + ["-l", "0,1", "--vdev", "net_null0", "--", *IP, "--profile", "net_tap"], "is for driver net_tap"),
