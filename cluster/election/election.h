@@ -20,7 +20,8 @@
  *   that a temporary refusal or a lost frame does not cost a whole attempt.
  * - Rule "Backoff after a collision". Each shard asks in epochs of its own. When another node
  *   reaches our epoch, the attempt ends after a random time that doubles each time. That time is
- *   long if we can still win, or if a new request would disturb the other one.
+ *   long if we can still win, or if a new request would disturb the other one. An attempt that
+ *   lacks only consent ends if that node is a sibling, and has stopped asking.
  * - Rule "Shards take turns". If voters that lock are needed, shards go one at a time. They ask for
  *   the same epoch, and at first only one voter, whose refusal locks nothing. None asks while an
  *   election is open.

@@ -153,6 +153,50 @@ START_TEST(if_both_replicas_ask_for_one_epoch_the_smaller_id_asks_again)
 }
 END_TEST
 
+static void
+requests_votes(uint32_t from, uint64_t epoch)
+{
+	node_fixture_frame(h, BUS_AUTH_REQUEST, from)->current_epoch = epoch;
+	node_fixture_deliver(h, from);
+	node_fixture_saved(h);
+}
+
+/* The sibling keeps its promise when it ends its attempt, and refuses our ASK without an answer. */
+START_TEST(an_epoch_that_a_sibling_has_abandoned_is_not_asked_for_again)
+{
+	for (unsigned later = 0; later < 2; later++) {
+		be_replica();
+		h->c->config.fast_election = true;
+		h->c->config.node_timeout_ms = h->c->config.manual_failover_timeout_ms = 15000;
+		uint64_t epoch = win_votes();
+		obey();
+		for (unsigned i = 0; i < 3; i++) {
+			requests_votes(sibling, epoch + later);
+			node_fixture_tick(h, ELECTION_AGAIN_MS_MAX);
+			ck_assert_uint_eq(h->c->election.epoch, epoch);
+		}
+		report->lease_until_ms = h->facts.now_ms;
+		node_fixture_tick(h, ELECTION_YIELD_MS - 1);
+		ck_assert_uint_eq(h->c->election.epoch, epoch);
+		node_fixture_tick(h, 1);
+		uint64_t next = h->c->election.epoch;
+		ck_assert_uint_gt(next, epoch + later);
+		node_fixture_saved(h);
+		for (unsigned i = 0; i < 2; i++) {
+			node_fixture_frame(h, BUS_AUTH_ACK, voters[i])->current_epoch = next;
+			node_fixture_deliver(h, voters[i]);
+		}
+		node_fixture_saved(h);
+		obey();
+		ck_assert_uint_eq(sent(MODULE_ASK), next);
+		requests_votes(node_fixture_replica(h, 'x', voters[0]), next + 1); /* no sibling */
+		node_fixture_tick(h, 2 * ELECTION_YIELD_MS);
+		consents(sibling, next);
+		ck_assert(is_primary());
+	}
+}
+END_TEST
+
 START_TEST(a_promise_to_another_node_ends_our_own_attempt)
 {
 	be_replica();
@@ -318,6 +362,7 @@ main(void)
 			 a_write_that_arrives_before_the_cut_makes_us_stand_instead,
 			 a_late_request_of_our_successor_does_not_make_us_stand,
 			 if_both_replicas_ask_for_one_epoch_the_smaller_id_asks_again,
+			 an_epoch_that_a_sibling_has_abandoned_is_not_asked_for_again,
 			 a_promise_to_another_node_ends_our_own_attempt,
 			 only_a_whole_replica_of_the_set_stands,
 			 a_replica_of_the_set_stays_in_its_shard,
