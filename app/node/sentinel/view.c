@@ -17,17 +17,48 @@ sentinel_view_find(const struct sentinel_view *view, const char *id)
 	return NULL;
 }
 
+/* A replica replaces its primary no earlier than one shard timeout after such a beat. */
+static bool
+is_recent(const struct cluster *c, uint64_t beat_ms, uint64_t timeout_ms)
+{
+	return elapsed(beat_ms, c->facts->now_ms) < timeout_ms * 7 / 8;
+}
+
+/* The next two are for rule "A slow command changes nothing". A handover gives up the lease. */
+static bool
+leads_by_beats(const struct cluster *c)
+{
+	const struct sync_report *report = &c->facts->sync;
+	bool is_echoed = false;
+	for (unsigned i = 0; i < DETECTOR_REPLICAS_MAX; i++) {
+		const struct replica_watch *w = &c->detector.watches[i];
+		is_echoed |= w->replica != 0 && w->echoed.term != 0 &&
+			     sync_set_has(&report->roster.set, &c->nodes[w->replica].id) &&
+			     is_recent(c, w->echoed.sent_ms, w->echoed.timeout_ms);
+	}
+	return is_echoed && report->holds_lease && !report->starves;
+}
+
+static bool
+follows_by_beats(const struct cluster *c)
+{
+	const struct suspicion *s = &c->detector.suspicion;
+	return c->facts->sync.record_ms != 0 && c->facts->sync.lease_until_ms != 0 &&
+	       s->term != 0 && is_recent(c, s->heard_ms, s->timeout_ms);
+}
+
 /* A restart extends lease_until_ms without a record, so the record's age counts too. */
 static bool
 follows_current_primary(const struct cluster *c, const struct node *primary)
 {
 	const struct cluster_facts *facts = c->facts;
 	const struct sync_report *report = &facts->sync;
+	bool has_lease = facts->now_ms < report->lease_until_ms &&
+			 elapsed(report->record_ms, facts->now_ms) < SYNC_LEASE_MS_MAX;
 	return report->is_current && facts->primary_link_up && report->roster.exists &&
 	       node_id_equal(&report->roster.primary, &primary->id) &&
 	       report->position.epoch >= c->live.promised_epoch &&
-	       facts->now_ms < report->lease_until_ms &&
-	       elapsed(report->record_ms, facts->now_ms) < SYNC_LEASE_MS_MAX;
+	       (has_lease || follows_by_beats(c));
 }
 
 /* Returns the index of the node that we may name, or NODE_NONE. */
@@ -35,8 +66,9 @@ static uint32_t
 primary_to_name(const struct cluster *c, const struct sentinel_facts *facts, bool named_itself)
 {
 	const struct node *me = &c->nodes[0];
+	bool leads = c->consent.leads && c->facts->sync.leads;
 	if (node_votes(me))
-		return c->consent.leads && c->facts->sync.leads && facts->has_lease ? 0 : NODE_NONE;
+		return leads && (facts->has_lease || leads_by_beats(c)) ? 0 : NODE_NONE;
 	if (me->primary == NODE_NONE || node_has(&c->nodes[me->primary], NODE_FAIL))
 		return NODE_NONE;
 	bool is_last_word = facts->is_leaving && named_itself;

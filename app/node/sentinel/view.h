@@ -4,6 +4,9 @@
  * - Rule "Name only a primary that serves". A node names itself while it has its lease, or leads
  *   without members. It names another node while it follows that node's stream, the last record is
  *   younger than the lease, and it has promised no later term.
+ * - Rule "A slow command changes nothing". It stops the records and so the lease, but not the beats
+ *   of the control lcore, and causes no failover. So a recent beat counts as the lease does: at the
+ *   primary, one that a replica of the set has echoed. The client port still needs the lease.
  * - Rule "Last word". A primary that has handed over in a shutdown will not follow its successor.
  *   It names that node once, so that its subscribers hear of it.
  * - Rule "Replicas come up late". A replica is down until it has been reachable and in the

@@ -1,6 +1,7 @@
 """app/packaging/haproxy.cfg follows the primary of a replica set."""
 import contextlib
 import signal
+import time
 
 import pytest
 
@@ -9,7 +10,7 @@ from lab.background import Background, running
 from lab.haproxy import await_route, haproxy
 from lab.sentinels import SentinelSet
 
-pytestmark = [pytest.mark.long, pytest.mark.shapes("kernel")]
+pytestmark = pytest.mark.long
 
 NEVER_S = 240  # no test waits so long
 
@@ -30,6 +31,7 @@ class Incrementer(Background):
                 connection.call("BLPOP", "nothing", 0.01)
 
 
+@pytest.mark.shapes("kernel")
 def test_clients_without_timeouts_follow_each_kind_of_failover():
     def hand_over(primary):
         lab.ask(next(who for who in lab.members if who != primary), "CLUSTER", "FAILOVER")
@@ -51,3 +53,23 @@ def test_clients_without_timeouts_follow_each_kind_of_failover():
                 wait_until(lambda: writer.value > before + 5 or writer.error, "the client writes again", 60)
                 await_route(address, fields(lab.ask(new, "INFO", "server"))["run_id"])
                 recover(old)
+
+
+SLOW_SCRIPT = """local function now() local t = redis.call('TIME') return t[1] + t[2] / 1e6 end
+local finish = now() + 7
+while now() < finish do end
+return redis.call('INCR', KEYS[1])"""
+
+
+@pytest.mark.shapes("kernel", "two")
+def test_a_script_of_7_s_disconnects_nobody():
+    with SentinelSet("--busy-reply-threshold", "4000") as lab, haproxy(lab) as address, contextlib.ExitStack() as stack:
+        slow, blocked, subscriber = (stack.enter_context(Connection(address, NEVER_S)) for _ in range(3))
+        subscriber.call("SUBSCRIBE", "news")
+        blocked.send(["BLPOP", "jobs", 0])
+        slow.send(["EVAL", SLOW_SCRIPT, 1, "counter"])
+        time.sleep(0.5)
+        late = stack.enter_context(Connection(address, NEVER_S))  # a DPDK port does not accept it yet
+        assert slow.receive() == 1
+        assert late.call("RPUSH", "jobs", "a") == late.call("PUBLISH", "news", "b") == 1
+        assert (blocked.receive(), subscriber.receive()[-1]) == ([b"jobs", b"a"], b"b")

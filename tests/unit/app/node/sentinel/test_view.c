@@ -134,6 +134,44 @@ START_TEST(a_replica_names_its_primary_only_within_the_lease_and_its_promise)
 	}
 }
 
+START_TEST(during_a_slow_command_a_primary_names_itself_while_its_beats_are_echoed)
+{
+	for (unsigned fault = 0; fault < 6; fault++) {
+		fresh(0);
+		more.has_lease = false;
+		facts.sync.holds_lease = true;
+		c->detector.watches[1] =
+			(struct replica_watch){.replica = 2, .echoed = {1, facts.now_ms, 1000}};
+		facts.now_ms += 874;
+		ck_assert_str_eq(look(), "10.0.0.0");
+		facts.now_ms += fault == 0;
+		facts.sync.holds_lease = fault != 1; /* it hands over */
+		facts.sync.starves = fault == 2;
+		c->consent.leads = fault != 3;
+		c->detector.watches[1].replica = fault == 4 ? add_node(3) : 2;
+		c->detector.watches[1].echoed.term = fault != 5;
+		ck_assert_msg(look()[0] == '\0', "fault %u", fault);
+	}
+}
+
+START_TEST(during_a_slow_command_a_replica_names_the_primary_whose_beats_it_hears)
+{
+	for (unsigned fault = 0; fault < 5; fault++) {
+		fresh(1);
+		facts.now_ms += 7000;
+		c->detector.suspicion =
+			(struct suspicion){.term = 1, .timeout_ms = 1000, .heard_ms = facts.now_ms};
+		facts.now_ms += 874;
+		ck_assert_str_eq(look(), "10.0.0.1");
+		facts.now_ms += fault == 0;
+		facts.sync.lease_until_ms *= fault != 1; /* the primary hands over */
+		facts.sync.record_ms *= fault != 2;
+		facts.primary_link_up = fault != 3;
+		c->live.promised_epoch += fault == 4;
+		ck_assert_msg(look()[0] == '\0', "fault %u", fault);
+	}
+}
+
 START_TEST(a_primary_that_leaves_names_its_successor_once)
 {
 	for (unsigned leaves = 0; leaves < 2; leaves++) {
@@ -221,6 +259,8 @@ main(void)
 {
 	return RUN_CASES("sentinel view", a_primary_names_itself_only_while_it_leads_with_a_lease,
 			 a_replica_names_its_primary_only_within_the_lease_and_its_promise,
+			 during_a_slow_command_a_primary_names_itself_while_its_beats_are_echoed,
+			 during_a_slow_command_a_replica_names_the_primary_whose_beats_it_hears,
 			 a_primary_that_leaves_names_its_successor_once,
 			 a_switch_is_followed_by_the_replicas_and_the_former_primary_comes_up_late,
 			 a_replica_that_is_silent_or_outside_the_set_is_down,
