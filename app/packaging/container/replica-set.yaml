@@ -19,13 +19,22 @@ data:
         maxconn 5000 # yours
     resolvers cluster
         parse-resolv-conf
+        # Or HAProxy would disconnect all clients after 30 s without DNS. An old address does no
+        # harm, because the check compares the node's name.
+        hold timeout 24d
+        hold refused 24d
+        hold other 24d
     defaults
         mode tcp
         timeout client 24d
         timeout server 24d
         option tcpka
+        # As the node's tcp-keepalive. A lost client's BRPOP would otherwise take jobs for 2 hours.
+        clitcpka-idle 300s
+        clitcpka-intvl 100s
+        clitcpka-cnt 3
         timeout connect 100ms
-        retries 10
+        retries 150
         option redispatch 1
     listen replica-set
         bind :6379
@@ -249,6 +258,10 @@ spec:
               type: RuntimeDefault
           ports:
             - {name: redis, containerPort: 6379}
+          resources: # without requests it is evicted first, and starved checks disconnect clients
+            requests:
+              cpu: 250m
+              memory: 256Mi
           env:
             - name: POD_NAMESPACE
               valueFrom:
