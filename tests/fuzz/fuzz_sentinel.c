@@ -77,6 +77,7 @@ converse(struct run *run, struct span input, size_t piece)
 				 w);
 	ASSERT(!w->failed && session.subscriptions.count <= SENTINEL_SUBSCRIPTIONS_MAX);
 	sentinel_session_free(&session, &run->allocator);
+	ASSERT(sentinel_session_memory(&session) == 0);
 	return (struct span){run->output.at, w->at != NULL ? (size_t)(w->at - run->output.at) : 0};
 }
 

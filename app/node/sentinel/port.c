@@ -7,6 +7,7 @@
 
 #include <rte_common.h>
 
+#include "app/db/acl/user.h"
 #include "app/db/config/ports.h"
 #include "app/db/config/set_settings.h"
 #include "app/db/exec/clients/node_logins.h"
@@ -20,8 +21,8 @@
 #define CLIENT_STEPS    16u
 #define LOGGED_USER_MAX ((size_t)256)
 #define READ_MAX        4096u
-#define OUTPUT_ENOUGH   (16u << 10)  /* a client with so many queued bytes runs no request */
-#define OUTPUT_MAX      (256u << 10) /* one with more is reset */
+#define OUTPUT_ENOUGH   (16u << 10)        /* a client with so many queued bytes runs no request */
+#define MEMORY_MAX      ((size_t)16 << 20) /* for all clients; 2 KB each if the port is full */
 
 TAILQ_HEAD(client_queue, sentinel_client);
 
@@ -29,6 +30,8 @@ struct sentinel_client {
 	struct sentinel_session session;
 	struct conn *conn;
 	bool is_peer_done;
+	bool is_closing; /* it counts until it has taken its last reply */
+	size_t memory;
 	struct client_queue *queue; /* NULL: none */
 	TAILQ_ENTRY(sentinel_client) in_queue;
 	LIST_ENTRY(sentinel_client) in_all;
@@ -38,6 +41,7 @@ struct sentinel_port {
 	struct sentinel_port_options of;
 	int32_t port_offset;
 	uint64_t now_us, last_id;
+	size_t memory;       /* the sum of the clients' */
 	uint64_t unnamed_us; /* since when the view has had no primary; 0: it has one */
 	struct sentinel_view view, named; /* named: the last one with a primary */
 	struct sentinel_context context;
@@ -68,6 +72,7 @@ free_client(struct sentinel_port *port, struct sentinel_client *client)
 	move_client(client, NULL);
 	LIST_REMOVE(client, in_all);
 	port->context.clients--;
+	port->memory -= client->memory;
 	sentinel_session_free(&client->session, &port->allocator);
 	free(client);
 }
@@ -76,18 +81,57 @@ free_client(struct sentinel_port *port, struct sentinel_client *client)
 static void
 close_conn(const struct sentinel_port *port, struct conn *conn)
 {
-	if (conn_queued(conn) > OUTPUT_MAX)
-		conn_abort(conn);
-	else
-		conn_consume(conn, conn_unread(conn));
+	conn_consume(conn, conn_unread(conn));
 	conn_release(conn, port->now_us);
 }
 
 static void
+count_memory(struct sentinel_port *port, struct sentinel_client *client)
+{
+	port->memory -= client->memory;
+	client->memory = sentinel_session_memory(&client->session) + conn_unread(client->conn) +
+			 conn_queue_memory(client->conn);
+	port->memory += client->memory;
+}
+
+/* A client with output comes back with CONN_WRITABLE. */
+static void
 close_client(struct sentinel_port *port, struct sentinel_client *client)
 {
-	close_conn(port, client->conn);
+	if (conn_queued(client->conn) == 0) {
+		close_conn(port, client->conn);
+		free_client(port, client);
+		return;
+	}
+	client->is_closing = true;
+	sentinel_session_free(&client->session, &port->allocator);
+	count_memory(port, client);
+}
+
+static void
+reset_client(struct sentinel_port *port, struct sentinel_client *client)
+{
+	conn_abort(client->conn);
+	conn_release(client->conn, port->now_us);
 	free_client(port, client);
+}
+
+/* Resets the largest clients, to within a factor of 2. It frees a quarter of the budget, so that
+ * these passes are rare. */
+static void
+limit_memory(struct sentinel_port *port)
+{
+	const size_t enough = MEMORY_MAX / 4 * 3;
+	struct sentinel_client *c, *next;
+	if (port->memory <= MEMORY_MAX)
+		return;
+	for (size_t least = MEMORY_MAX; port->memory > enough; least /= 2) {
+		for (c = LIST_FIRST(&port->all); c != NULL && port->memory > enough; c = next) {
+			next = LIST_NEXT(c, in_all);
+			if (c->memory >= least)
+				reset_client(port, c);
+		}
+	}
 }
 
 static bool
@@ -138,6 +182,7 @@ sentinel_port_notice(struct sentinel_port *port, struct conn *conn, uint64_t now
 	if (client == NULL)
 		return;
 	client->is_peer_done |= (events & CONN_PEER_DONE) != 0;
+	count_memory(port, client);
 	if (client->queue == NULL)
 		move_client(client, &port->ready);
 }
@@ -159,7 +204,7 @@ begin_output(struct sentinel_port *port, const struct sentinel_client *client)
 	return &port->writer;
 }
 
-/* Returns false if the client must be closed. */
+/* Returns false without memory. */
 static bool
 send_output(struct sentinel_port *port, const struct sentinel_client *client)
 {
@@ -167,8 +212,7 @@ send_output(struct sentinel_port *port, const struct sentinel_client *client)
 	if (w->failed || w->at == NULL)
 		return !w->failed;
 	const struct span bytes = {port->output.at, (size_t)(w->at - port->output.at)};
-	return outboxes_send(&port->outboxes, client->conn, bytes) &&
-	       conn_queued(client->conn) <= OUTPUT_MAX;
+	return outboxes_send(&port->outboxes, client->conn, bytes);
 }
 
 static void
@@ -179,8 +223,10 @@ publish(void *sentinel_port, const struct sentinel_event *event)
 	for (struct sentinel_client *c = LIST_FIRST(&port->all); c != NULL; c = next) {
 		next = LIST_NEXT(c, in_all);
 		sentinel_deliver(&c->session.subscriptions, event, begin_output(port, c));
-		if (!send_output(port, c))
-			close_client(port, c);
+		if (send_output(port, c))
+			count_memory(port, c);
+		else
+			reset_client(port, c);
 	}
 }
 
@@ -217,7 +263,7 @@ may_hand_over(const struct sentinel_port *port)
 	struct span user = span_of(port->of.config->masteruser);
 	node_logins_lock(port->of.logins);
 	bool may = node_logins_may_fail_over(
-		port->of.logins, user.len > 0 && password.len > 0 ? user : SPAN("default"),
+		port->of.logins, user.len > 0 && password.len > 0 ? user : ACL_DEFAULT_USER,
 		password, false);
 	node_logins_unlock(port->of.logins);
 	return may;
@@ -275,7 +321,7 @@ static unsigned
 serve_client(struct sentinel_port *port, struct sentinel_client *client)
 {
 	struct resp_writer *w = begin_output(port, client);
-	enum sentinel_step step = SENTINEL_RAN;
+	enum sentinel_step step = client->is_closing ? SENTINEL_CLOSES : SENTINEL_RAN;
 	unsigned steps = 0;
 	move_client(client, NULL);
 	if (conn_queued(client->conn) > OUTPUT_ENOUGH)
@@ -286,9 +332,12 @@ serve_client(struct sentinel_port *port, struct sentinel_client *client)
 			step = read_input(port, client);
 	}
 	if (!send_output(port, client) || step == SENTINEL_CLOSES ||
-	    (step == SENTINEL_WAITS && has_given_up(port)))
+	    (step == SENTINEL_WAITS && has_given_up(port))) {
 		close_client(port, client);
-	else if (step != SENTINEL_NEEDS_INPUT)
+		return steps + 1;
+	}
+	count_memory(port, client);
+	if (step != SENTINEL_NEEDS_INPUT)
 		move_client(client, step == SENTINEL_WAITS ? &port->waiting : &port->ready);
 	return steps;
 }
@@ -342,6 +391,7 @@ sentinel_port_turn(struct sentinel_port *port, uint64_t now_us)
 		move_client(TAILQ_FIRST(&port->waiting), &port->ready);
 	for (unsigned steps = 0; steps < TURN_STEPS && !TAILQ_EMPTY(&port->ready);)
 		steps += serve_client(port, TAILQ_FIRST(&port->ready));
+	limit_memory(port);
 }
 
 bool

@@ -8,8 +8,8 @@
  *   clients ask another member. Subscribers stay, because Jedis subscribes again only after 5 s.
  * - Rule "The bus comes first". A turn takes a bounded number of steps, and clients get at most
  *   half of the stack's connections.
- * - A client that does not read is not read either. One that also falls behind with its events is
- *   reset.
+ * - Rule "One budget". A client that does not read is not read either. No limit of the node counts
+ *   this port's memory, so it has its own: beyond MEMORY_MAX, the largest clients are reset.
  */
 #pragma once
 #include <stdatomic.h>

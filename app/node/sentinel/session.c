@@ -12,7 +12,7 @@
 
 #define INFO_MAX    2048
 #define SHOWN_MAX   128            /* bytes of a client's word in an error */
-#define REQUEST_MAX ((size_t)8192) /* bytes; no limit of the node counts this port's memory */
+#define REQUEST_MAX ((size_t)8192) /* bytes */
 
 struct request {
 	struct sentinel_session *session;
@@ -251,6 +251,15 @@ run_ckquorum(const struct request *r)
 	sentinel_reply_quorum(r->view, r->w);
 }
 
+static void
+refuse_login(const struct request *r)
+{
+	buffer_free(&r->session->user, r->context->allocator);
+	buffer_free(&r->session->password, r->context->allocator);
+	resp_error(r->w, "NOAUTH SENTINEL FAILOVER needs AUTH with the password of a user who may "
+			 "run CLUSTER FAILOVER");
+}
+
 /* Every manual failover is coordinated with the primary. */
 static void
 run_failover(const struct request *r)
@@ -259,8 +268,7 @@ run_failover(const struct request *r)
 	if (r->argc > 4 || (r->argc == 4 && !span_is(r->argv[3], "coordinated")))
 		resp_error(r->w, "ERR Unknown failover option specified");
 	else if (!c->may_fail_over(c->owner, r->session))
-		resp_error(r->w, "NOAUTH SENTINEL FAILOVER needs AUTH with the password of a user "
-				 "who may run CLUSTER FAILOVER");
+		refuse_login(r);
 	else if (r->view->fails_over)
 		resp_error(r->w, SENTINEL_ERROR_IN_PROGRESS);
 	else if (r->view->successor == SENTINEL_NO_MEMBER)
@@ -396,6 +404,12 @@ sentinel_session_free(struct sentinel_session *s, struct allocator *a)
 	buffer_free(&s->user, a);
 	buffer_free(&s->password, a);
 	buffer_free(&s->input, a);
+}
+
+size_t
+sentinel_session_memory(const struct sentinel_session *s)
+{
+	return s->subscriptions.memory + s->user.size + s->password.size + s->input.size;
 }
 
 bool

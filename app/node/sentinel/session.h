@@ -6,6 +6,7 @@
  *   sentinel. Only a subscriber may still send PING and QUIT, and change its subscriptions.
  * - Rule "Logins are checked late". AUTH always succeeds, because libraries send it with passwords
  *   of the old sentinels or of the data port. Only SENTINEL FAILOVER looks at the login.
+ *   One that fails is forgotten, so it costs one check and one entry in ACL LOG, as at the data port.
  * - Every client has the parser's limits for unauthenticated clients.
  */
 #pragma once
@@ -50,6 +51,8 @@ enum sentinel_step {
 
 void sentinel_session_init(struct sentinel_session *s, uint64_t id);
 void sentinel_session_free(struct sentinel_session *s, struct allocator *a);
+/* Returns the bytes that it has allocated. */
+size_t sentinel_session_memory(const struct sentinel_session *s);
 /* Copies received bytes. Call it only after SENTINEL_NEEDS_INPUT. Returns false without memory. */
 bool sentinel_session_feed(struct sentinel_session *s, struct allocator *a, struct span bytes);
 /* Runs the next request. It sets w->protocol. */

@@ -44,13 +44,16 @@ add(struct sentinel_subscriptions *s, struct allocator *a, struct span name, boo
 			sub->channels |= (uint8_t)(1u << i);
 	}
 	s->all[s->count++] = sub;
+	s->memory += sizeof(*sub) + name.len;
 	return true;
 }
 
 static void
 drop(struct sentinel_subscriptions *s, struct allocator *a, uint32_t index)
 {
-	a->release(a, s->all[index], sizeof(*s->all[index]) + s->all[index]->len);
+	size_t size = sizeof(*s->all[index]) + s->all[index]->len;
+	a->release(a, s->all[index], size);
+	s->memory -= size;
 	for (s->count--; index < s->count; index++)
 		s->all[index] = s->all[index + 1];
 }

@@ -10,6 +10,7 @@ struct allocator;
 
 struct sentinel_subscriptions { /* all zero: none */
 	uint32_t count;
+	size_t memory; /* bytes that are allocated */
 	struct sentinel_subscription *all[SENTINEL_SUBSCRIPTIONS_MAX];
 };
 
