@@ -1,11 +1,11 @@
 """The sentinel port of a replica set. Valkey's sentinels give the expected shapes."""
 import contextlib
 import re
+import resource
 import select
 import signal
 import socket
 import threading
-import time
 
 import pytest
 
@@ -220,6 +220,16 @@ def test_a_member_without_a_primary_closes_its_clients_and_keeps_its_subscribers
             lab.await_named(*MEMBERS)
 
 
+def test_every_member_names_the_primary_during_a_slow_command():
+    with SentinelSet("--enable-debug-command", "yes") as lab:
+        primary = lab.ready()
+        with Connection(lab.address(primary), 60) as slow:
+            slow.send(["DEBUG", "SLEEP", 3])  # longer than the lease and the wait for a primary
+            while not select.select([slow.socket], [], [], 0.1)[0]:
+                assert [lab.named(who) for who in MEMBERS] == 3 * [primary]
+            assert slow.receive() == b"OK"
+
+
 def test_a_thawed_primary_never_names_itself():
     with SentinelSet() as lab:
         primary, *replicas = lab.settle()
@@ -260,18 +270,61 @@ def test_failover_needs_a_user_who_may_run_cluster_failover():
         wait_until(lambda: lab.settle()[0] != replica, "the primary that was asked hands over")
 
 
-def test_a_replica_ignores_a_failover_that_was_ordered_while_it_was_frozen():
-    with SentinelSet() as lab:
+def order_failover(lab, who):
+    with lab.connect_sentinel(who) as operator:
+        operator.call("AUTH", PASSWORD)
+        return operator.call("SENTINEL", "FAILOVER", NAME)
+
+
+@pytest.mark.parametrize("fault", ["stop", "cut"])
+def test_a_replica_ignores_a_failover_that_was_ordered_while_it_was_away(fault):
+    with SentinelSet("--cluster-manual-failover-timeout", "1000", network=Wires) as lab:
         primary = lab.ready()
         successor = min(set(MEMBERS) - {primary}, key=lambda who: lab.ask(who, "CLUSTER", "MYID"))
         with lab.connect_sentinel(primary) as operator:
             operator.call("AUTH", PASSWORD)
-            lab.strike("stop", successor)
+            lab.strike(fault, successor)
             assert operator.call("SENTINEL", "FAILOVER", NAME) == b"OK"
-        time.sleep(6)  # longer than a manual failover may take
-        lab.recover("stop", successor)
-        lab.ready()
+        wait_until(lambda: "SENTINEL FAILOVER to replica" in lab.log(primary), "the primary gives up", 60)
+        lab.recover(fault, successor)
+        lab.ask(lab.ready(), "SET", "a", 1)
+        wait_until(lambda: lab.ask(successor, "GET", "a") == b"1", "the replica has caught up", 60, tolerate=(Down, Refusal))
         assert "Manual failover user request accepted" not in lab.log(successor)
+
+
+def test_a_failover_leaves_nothing_in_the_stream_that_valkey_follows():
+    with SentinelSet("--repl-diskless-sync-delay", "0", stock=1, version="valkey-9.1") as lab:
+        primary = lab.ready()
+        lab.ask("r1", "CONFIG", "SET", "masterauth", PASSWORD)
+        lab.ask("r1", "REPLICAOF", *lab.address(primary))
+        wait_until(lambda: lab.state("r1").get("master_link_status") == "up", "Valkey follows", 60)
+        assert order_failover(lab, primary) == b"OK"
+        wait_until(lambda: lab.settle()[0] != primary, "the primary hands over", 60)
+        assert "CRITICAL" not in lab.log("r1")
+
+
+def test_a_primary_refuses_a_failover_that_masteruser_may_not_start():
+    with SentinelSet() as lab:
+        for who in MEMBERS:
+            lab.ask(who, "ACL", "SETUSER", "member", "on", ">secret", "~*", "+@all", "-cluster|failover")
+        primary = lab.ready()
+        lab.ask(primary, "CONFIG", "SET", "masteruser", "member", "masterauth", "secret")
+        with pytest.raises(Refusal, match="masteruser may not run CLUSTER FAILOVER"):
+            order_failover(lab, primary)
+        lab.ask(primary, "ACL", "SETUSER", "member", "+cluster|failover")  # but not at the successor
+        assert order_failover(lab, primary) == b"OK"
+        wait_until(lambda: re.search("SENTINEL FAILOVER to replica .* has failed: NOPERM", lab.log(primary)), "the refusal is logged", 60)
+
+
+def test_a_wrong_login_is_checked_once():
+    """As on the data port, each attempt needs its own AUTH, and has one entry in ACL LOG."""
+    with SentinelSet() as lab, lab.connect_sentinel(1) as connection:
+        for user in "first", "last":
+            connection.call("AUTH", user, "wrong")
+            connection.send(*20 * [["SENTINEL", "FAILOVER", NAME]])
+            assert [connection.receive().kind for _ in range(20)] == 20 * ["NOAUTH"]
+            wait_until(lambda: any(user.encode() in entry for entry in lab.ask(1, "ACL", "LOG")), "ACL LOG has the failure")
+        assert fields(lab.ask(1, "INFO", "stats"))["acl_access_denied_auth"] == "2"
 
 
 def test_protected_mode_refuses_a_failover_without_a_password():
@@ -350,6 +403,39 @@ def test_bad_and_greedy_clients_get_errors_and_delay_nobody():
         assert [connect().call("PING") for _ in range(18)] == 18 * [b"PONG"]
         assert str(connect().receive()) == "ERR max number of clients reached"
         assert lab.ask(1, "PING") == b"PONG"
+
+
+WORD = 8000 * "x"
+
+
+@pytest.mark.asan
+@pytest.mark.parametrize("count, sent, held", [(600, 50 * request(["PING", WORD]), 32 << 10),
+                                               (1200, request(["AUTH", WORD]) + request(["PING", WORD])[:-3], 2 * len(WORD))],
+                         ids=["unread replies", "unfinished requests"])
+def test_clients_that_hold_more_than_16_mb_together_are_reset(count, sent, held):
+    """Each of them makes the node hold at least so many bytes."""
+    resource.setrlimit(resource.RLIMIT_NOFILE, resource.getrlimit(resource.RLIMIT_NOFILE)[1:] * 2)
+    with SentinelSet() as lab, contextlib.ExitStack() as stack:
+        idle, listener = stack.enter_context(lab.connect_sentinel(1)), stack.enter_context(subscriber(lab, 1))
+        assert idle.call("AUTH", PASSWORD) == b"OK"
+        ended = select.poll()
+        for _ in range(count // 50):
+            batch = [stack.enter_context(socket.socket()) for _ in range(50)]
+            for careless in batch:
+                careless.setsockopt(socket.SOL_SOCKET, socket.SO_RCVBUF, 4096)
+                careless.setsockopt(socket.SOL_SOCKET, socket.SO_SNDBUF, len(sent))
+                careless.settimeout(0)
+                careless.connect_ex(lab.sentinel(1))
+                ended.register(careless, select.POLLHUP)
+            for careless in batch:
+                careless.settimeout(60)
+                with contextlib.suppress(ConnectionError):
+                    careless.sendall(sent)
+        wait_until(lambda: count - len(ended.poll(0)) <= (16 << 20) // held, "the largest clients are reset", 60)
+        assert 2 < int(fields(idle.call("INFO", "clients"))["connected_clients"]) <= 2 + (16 << 20) // held
+        listener.send(["PING", "kept"])
+        while listener.receive() != [b"pong", b"kept"]:
+            pass
 
 
 # ---- settings ----
