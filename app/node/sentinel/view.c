@@ -137,6 +137,7 @@ sentinel_view_make(struct sentinel_view *view, const struct sentinel_view *named
 		struct sentinel_member *m = &view->members[view->count];
 		describe(m, c, n, facts);
 		m->is_fit &= i != primary;
+		m->is_reachable |= i == primary; /* it answers no PING during a slow command */
 		settle(m, named, c->facts->now_ms, facts->settle_ms);
 		if (i == primary)
 			view->primary = view->count;

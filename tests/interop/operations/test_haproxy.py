@@ -67,6 +67,7 @@ def test_a_script_of_7_s_disconnects_nobody():
         slow, blocked, subscriber = (stack.enter_context(Connection(address, NEVER_S)) for _ in range(3))
         subscriber.call("SUBSCRIBE", "news")
         blocked.send(["BLPOP", "jobs", 0])
+        wait_until(lambda: fields(slow.call("INFO", "clients"))["blocked_clients"] == "1", "the client is blocked")
         slow.send(["EVAL", SLOW_SCRIPT, 1, "counter"])
         time.sleep(0.5)
         late = stack.enter_context(Connection(address, NEVER_S))  # a DPDK port does not accept it yet

@@ -162,7 +162,9 @@ START_TEST(during_a_slow_command_a_replica_names_the_primary_whose_beats_it_hear
 		c->detector.suspicion =
 			(struct suspicion){.term = 1, .timeout_ms = 1000, .heard_ms = facts.now_ms};
 		facts.now_ms += 874;
+		c->nodes[1].ping_sent_ms = facts.now_ms - 7000;
 		ck_assert_str_eq(look(), "10.0.0.1");
+		ck_assert(view.members[1].is_reachable);
 		facts.now_ms += fault == 0;
 		facts.sync.lease_until_ms *= fault != 1; /* the primary hands over */
 		facts.sync.record_ms *= fault != 2;
