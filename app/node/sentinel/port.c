@@ -7,7 +7,6 @@
 
 #include <rte_common.h>
 
-#include "app/db/acl/user.h"
 #include "app/db/config/ports.h"
 #include "app/db/config/set_settings.h"
 #include "app/db/exec/clients/node_logins.h"
@@ -263,7 +262,7 @@ may_hand_over(const struct sentinel_port *port)
 	struct span user = span_of(port->of.config->masteruser);
 	node_logins_lock(port->of.logins);
 	bool may = node_logins_may_fail_over(
-		port->of.logins, user.len > 0 && password.len > 0 ? user : ACL_DEFAULT_USER,
+		port->of.logins, user.len > 0 && password.len > 0 ? user : SPAN("default"),
 		password, false);
 	node_logins_unlock(port->of.logins);
 	return may;

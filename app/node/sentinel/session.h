@@ -6,7 +6,7 @@
  *   sentinel. Only a subscriber may still send PING and QUIT, and change its subscriptions.
  * - Rule "Logins are checked late". AUTH always succeeds, because libraries send it with passwords
  *   of the old sentinels or of the data port. Only SENTINEL FAILOVER looks at the login.
- *   One that fails is forgotten, so it costs one check and one entry in ACL LOG, as at the data port.
+ *   One that fails is forgotten, so each attempt needs its own AUTH, as at the data port.
  * - Every client has the parser's limits for unauthenticated clients.
  */
 #pragma once

@@ -96,7 +96,7 @@ node_logins_may_fail_over(const struct node_logins *logins, struct span name, st
 	const struct acl_user *first = acl_users_find(logins->users, ACL_DEFAULT_USER);
 	const struct acl_user *user = name.len > 0 ? acl_users_find(logins->users, name) : first;
 	if (user == NULL)
-		user = &acl_nobody; /* the password is hashed all the same, so timing does not tell */
+		user = &acl_nobody; /* so that timing does not tell whether it exists */
 	bool is_accepted = name.len > 0 ? acl_user_accepts(user, password) : user->nopass;
 	return is_accepted && may_run(user, logins->failover_row) &&
 	       !(is_protected && first->nopass);
