@@ -415,9 +415,10 @@ WORD = 8000 * "x"
 def test_clients_that_hold_more_than_16_mb_together_are_reset(count, sent, held):
     """Each of them makes the node hold at least so many bytes."""
     resource.setrlimit(resource.RLIMIT_NOFILE, resource.getrlimit(resource.RLIMIT_NOFILE)[1:] * 2)
-    with SentinelSet() as lab, contextlib.ExitStack() as stack:
+    with SentinelSet("--maxclients", "1500") as lab, contextlib.ExitStack() as stack:
         idle, listener = stack.enter_context(lab.connect_sentinel(1)), stack.enter_context(subscriber(lab, 1))
         assert idle.call("AUTH", PASSWORD) == b"OK"
+        assert fields(idle.call("INFO", "clients"))["maxclients"] == "1500"
         ended = select.poll()
         for _ in range(count // 50):
             batch = [stack.enter_context(socket.socket()) for _ in range(50)]
@@ -433,6 +434,7 @@ def test_clients_that_hold_more_than_16_mb_together_are_reset(count, sent, held)
                     careless.sendall(sent)
         wait_until(lambda: count - len(ended.poll(0)) <= (16 << 20) // held, "the largest clients are reset", 60)
         assert 2 < int(fields(idle.call("INFO", "clients"))["connected_clients"]) <= 2 + (16 << 20) // held
+        assert lab.ask(lab.primary(), "SET", "a", WORD) == b"OK"
         listener.send(["PING", "kept"])
         while listener.receive() != [b"pong", b"kept"]:
             pass
@@ -453,6 +455,13 @@ def test_with_tls_cluster_it_uses_tls_and_names_the_tls_ports():
             plain.call("PING")
         with pytest.raises(Down, match="CERTIFICATE_REQUIRED|reset|EOF"), Anonymous((lab.address(1)[0], TLS_PORT + 10000), 60, lab.tls) as bus:
             bus.receive()
+        primary = lab.ready()
+        with lab.connect_sentinel(primary) as leaving:
+            assert leaving.call("QUIT") == b"OK"
+            with pytest.raises(Down, match="closed"):
+                leaving.receive()
+        assert order_failover(lab, primary) == b"OK"
+        wait_until(lambda: lab.settle()[0] != primary, "the primary hands over", 60)
         check_failover(lab)
 
 
