@@ -22,7 +22,8 @@ static const struct {
 		"refuses AUTH or INFO. Give all three nodes the same requirepass, or a masteruser "
 		"who may run INFO"},
 	[SET_WAIT_SAME_NAME] = {"same_name", true,
-		"is not in a set of this name. Correct replica-set, here or there"},
+		"is not in a set of this name. Unless it is still copying the keys of an older "
+		"server, correct replica-set, here or there"},
 	[SET_WAIT_SAME_LIST] = {"same_list", true,
 		"lists other addresses. Give all nodes the same replica-set"},
 	[SET_WAIT_OWN_ADDRESS] = {"own_address", false,
@@ -31,8 +32,8 @@ static const struct {
 		"has the same node ID as another listed address. List each node once, and do not "
 		"copy nodes.conf"},
 	[SET_WAIT_EMPTY_NODE] = {"empty_node", true,
-		"has data. Only the node that gets CLUSTER INIT may have some: remove the files of "
-		"the others"},
+		"has data. Send CLUSTER INIT to the node whose data the set is to keep. The other "
+		"two must have none"},
 	[SET_WAIT_EMPTY_FOLDER] = {"empty_folder", false,
 		"the set exists, and joining it would delete this node's data. Stop this node, and "
 		"move its files away"},
