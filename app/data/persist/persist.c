@@ -36,6 +36,7 @@ persist_turn(struct persist_lcore *l, uint64_t now_us)
 		if (l->self == 1) {
 			rdb_file_watch(l);
 			arrived_slots_watch(l);
+			outdated_aof_watch(l);
 			aof_watch(l);
 		}
 	}

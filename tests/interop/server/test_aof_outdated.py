@@ -1,12 +1,14 @@
 """Append-only files that a save has overtaken (app/doc/operate/durability.md, "Turning it on")."""
 import pathlib
 import random
+import resource
 import signal
 import time
 
 import pytest
+import redis
 
-from lab import NODE_IP, PORT, Connection, Node, aof, became, check
+from lab import NODE_IP, PORT, Connection, Node, aof, became, check, stays, wait_until
 from lab.stock import RedisServer
 
 ON, OFF = ["--appendonly", "yes"], ["--appendonly", "no"]
@@ -35,13 +37,45 @@ def test_a_restart_has_the_writes_since_appendonly_was_turned_off(stop):
         client.config_set("appendonly", "no")
         replace_key(client)
         if stop == "after a save":
-            client.save()
+            wait_until(client.save, "no other save is under way", tolerate=(redis.ResponseError,))
         client = restart(node, [], signal.SIGTERM if stop == "in order" else signal.SIGKILL)
         assert client.keys() == [b"new"]
         client.set("later", 1)
         assert sorted(restart(node, [], signal.SIGKILL).keys()) == [b"later", b"new"]
         with RedisServer(node.folder, *ON, "--appenddirname", f"{aof.FOLDER}.outdated") as stock:
             assert stock.keys() == [b"deleted"]
+
+
+@pytest.mark.parametrize("options", (ON, OFF), ids=("on", "off"))
+def test_a_save_follows_when_appendonly_is_turned_off(options):
+    """No save point counts the key that was loaded. Valkey 9.1 does not save, and starts empty without appendonly."""
+    with Node(*ON, *SAVE_POINTS, memory=256) as node:
+        node.redis().set("key", 1)
+        client = restart(node, [], signal.SIGKILL)
+        client.config_set("appendonly", "no")
+        wait_until(lambda: client.info("persistence")["rdb_saves"] == 1, "the node saves")
+        assert restart(node, options, signal.SIGKILL).keys() == [b"key"]
+
+
+def test_no_save_follows_without_save_points():
+    with Node(*ON, memory=256) as node:
+        client = node.redis()
+        client.set("key", 1)
+        client.config_set("appendonly", "no")
+        stays(lambda: client.info("persistence")["rdb_saves"] == 0, "the node does not save", 2.5)
+
+
+def test_that_save_does_not_stop_writes_on_a_full_disk():
+    value = random.Random(1).randbytes(100_000)
+    with Node(*ON, *SAVE_POINTS, "--aof-write-before-reply", "no", memory=256) as node:
+        client = node.redis()
+        resource.prlimit(node.process.pid, resource.RLIMIT_FSIZE, (len(value) // 2, -1))  # this leaves room for the log
+        client.set("key", value)
+        wait_until(lambda: client.info("persistence")["aof_last_write_status"] == "err", "writes are refused")
+        client.config_set("appendonly", "no")
+        wait_until(lambda: client.info("persistence")["rdb_last_bgsave_time_sec"] >= 0, "the save has ended")
+        assert client.set("other", 1) and client.info("persistence")["rdb_saves"] == 0
+        resource.prlimit(node.process.pid, resource.RLIMIT_FSIZE, (-1, -1))
 
 
 def test_it_has_the_writes_of_a_run_without_appendonly():

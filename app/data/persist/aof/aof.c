@@ -463,6 +463,7 @@ turn_off(struct persist_lcore *l)
 	if (snapshot_file_is_busy(&aof->rewrite.file))
 		notes_add(l->notes, NOTE_NOTICE,
 			  "Killing running AOF rewrite child: appendonly was turned off");
+	outdated_aof_note_switch(l);
 	detach(l, AOF_OFF, "appendonly was turned off");
 	aof->settling |= aof->stop_due;
 	aof->rewrite.scheduled = false;

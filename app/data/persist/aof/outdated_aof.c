@@ -15,7 +15,8 @@
 #include "app/sys/threads/log.h"
 #include "proto/base/elapsed.h"
 
-#define SUFFIX ".outdated"
+#define SUFFIX        ".outdated"
+#define SAVE_DELAY_US UINT64_C(1000000)
 
 /* ---- on the helper ---- */
 
@@ -94,6 +95,32 @@ outdated_aof_note_written(struct persist_lcore *l, const struct aof_folder *fold
 	note_files(l, AOF_ORIGIN_WRITTEN, changes);
 	if (strcmp(files->folder.path, folder->path) != 0)
 		files->origin = AOF_ORIGIN_UNKNOWN;
+}
+
+void
+outdated_aof_note_switch(struct persist_lcore *l)
+{
+	struct outdated_aof *o = &l->node->outdated;
+	o->save_at_us = server_now_us(l->server) + SAVE_DELAY_US;
+	o->save_number = l->node->file.number;
+	o->had_failed = aof_has_failed(l->node);
+}
+
+/* The switch is also the way to accept writes with a full disk. A background save that fails would
+ * stop them again, and an awaited one does not. */
+void
+outdated_aof_watch(struct persist_lcore *first)
+{
+	const struct config *config = server_config(first->server);
+	struct persist *node = first->node;
+	struct outdated_aof *o = &node->outdated;
+	if (o->save_at_us == 0 || first->now_us < o->save_at_us || rdb_file_is_loading(first))
+		return;
+	o->save_at_us = 0;
+	if (config->save_points.count > 0 && !config->appendonly && !node->load.is_damaged &&
+	    rdb_file_awaited(&node->file) == o->save_number)
+		rdb_file_schedule(&node->file, "The append-only file is off. Saving...",
+				  o->had_failed ? RDB_SAVE_AWAITED : RDB_SAVE_BACKGROUND);
 }
 
 void

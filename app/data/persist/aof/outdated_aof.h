@@ -9,6 +9,10 @@
  * - They stay if another process writes to them, as in a shared dir, or if dir or dbfilename has
  *   changed.
  * - The files that were moved before are removed, so there is one such copy at most.
+ * - Rule "A save follows the switch". When appendonly is turned off, the RDB file may lack keys
+ *   that were safe until then, and no save point may ever be due for them. So a node with save
+ *   points saves 1 s later, unless a save has begun by then, or appendonly is on again. A script's
+ *   own SAVE would fail if ours began at once.
  * Data lcore 1 calls the functions, or the actor of a barrier.
  */
 #pragma once
@@ -41,6 +45,10 @@ struct outdated_aof { /* all zero at first */
 	/* The save under way moves these, and the append-only file takes no step meanwhile. */
 	bool is_moving;
 	struct outdated_files moving;
+	/* These describe the moment when appendonly was turned off. */
+	uint64_t save_at_us;  /* 0: no save is due */
+	uint64_t save_number; /* of the save that had begun last */
+	bool had_failed;      /* the append-only file had an error */
 };
 
 /* Notes that these keys have been loaded from the RDB file. */
@@ -48,6 +56,9 @@ void outdated_aof_note_load(struct persist_lcore *l, const struct rdb_keys *keys
 /* Notes that this process has listed files in the folder. changes is as in struct outdated_aof. */
 void outdated_aof_note_written(struct persist_lcore *l, const struct aof_folder *folder,
 			       uint64_t changes);
+/* Call the first when appendonly is turned off, and the second up to ten times a second. */
+void outdated_aof_note_switch(struct persist_lcore *l);
+void outdated_aof_watch(struct persist_lcore *first);
 /* A save calls the first at its cut, and the second on its helper thread, once the RDB file has its
  * name. It clears is_moving when it has ended. */
 void outdated_aof_begin_save(struct persist_lcore *first);
