@@ -19,3 +19,11 @@ repl_keep_lost_slots(struct repl_lcore *first)
 	for (uint16_t slot = 0; slot < SLOT_COUNT; slot++)
 		repl_keep_lost_slot(first, slot);
 }
+
+void
+repl_keep_hidden_slot(struct repl_lcore *first, uint16_t slot)
+{
+	const struct kept_file *k = &first->node->persist->kept;
+	if (!snapshot_file_is_busy(&k->out) || !slot_bitmap_has(&k->taken.slots, slot))
+		repl_keep_lost_slot(first, slot);
+}

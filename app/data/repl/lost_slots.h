@@ -1,8 +1,9 @@
 /* app/data/repl/lost_slots.h - a slot that another shard has taken without a move may have its only
  * keys here. They go to a kept file (app/data/persist/kept_file.h) before they are deleted.
  *
- * A primary deletes them itself, or loses them in the full sync from the shard that it joins. Both
- * wait for the file. A failover within the shard writes none.
+ * A primary deletes them itself, or loses them in the full sync from the shard that it joins. With
+ * sync-replication they stay hidden instead, until an atomic import of the slot deletes them. All
+ * three wait for the file. A failover within the shard writes none.
  */
 #pragma once
 #include <stdint.h>
@@ -13,3 +14,5 @@ struct repl_lcore;
 void repl_keep_lost_slot(struct repl_lcore *first, uint16_t slot);
 /* Does so for all slots, in the barrier in which a primary becomes a replica of another shard. */
 void repl_keep_lost_slots(struct repl_lcore *first);
+/* Does so for a slot that is about to be imported, unless the file under way has it. */
+void repl_keep_hidden_slot(struct repl_lcore *first, uint16_t slot);

@@ -90,6 +90,23 @@ def test_an_import_of_the_slot_waits_for_the_file():
         assert (lab.ask(1, "DBSIZE"), kept(lab.folder)) == (0, {"1.rdb.lost-1": lost})
 
 
+@pytest.mark.parametrize("protocol", (VALKEY, REDIS))
+def test_a_synchronous_shard_keeps_hidden_keys_before_an_import_deletes_them(protocol):
+    with Site([POLLIS, POLLIS], [POLLIS], options=SAVE_POINTS) as site:
+        lab = site.lab
+        for who in (1, 2):
+            lab.ask(who, "CONFIG", "SET", "sync-replication", "yes")
+        site.wait(lambda: site.state(1).get("sync_set_size") == "1" and site.is_replicated(0), "the shard is synchronous")
+        lost = write(lab, 100)
+        take(lab, 3, 100, 100)
+        site.wait(lambda: b"risk_detail_keys_hidden" in lab.ask(1, "INFO", "risks"), "1 hides the key")
+        lab.ask(1, "CLUSTER", "SETSLOT", 100, "STABLE")
+        site.settle()
+        site.begin(protocol, 3, 1, 100, 100)
+        site.wait(lambda: site.owner(1, 100) == 1, "the slot is back")
+        assert (lab.ask(1, "DBSIZE"), kept(lab.folder)) == (0, {"1.rdb.lost-1": lost})
+
+
 def test_the_last_number_is_used_again():
     with Site([POLLIS], [POLLIS], options=SAVE_POINTS) as site:
         lab = site.lab

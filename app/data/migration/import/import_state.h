@@ -50,6 +50,7 @@ struct import {
 	bool claims;      /* the control lcore has its request */
 	bool polls;       /* it waits for something that does not wake this lcore */
 	bool inherited;   /* another primary or process began it */
+	bool has_kept;    /* it has asked for a kept file with the old keys of its slots */
 	bool trims;       /* trim has been filled */
 	bool unconfirmed; /* it has appended to the stream since it last waited for the replicas */
 	uint64_t offset, asked_us; /* what the replicas were asked to confirm, and when */
