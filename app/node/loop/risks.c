@@ -32,7 +32,7 @@ flags_of(const struct data_lcore *first)
 		flags |= RISK_FLAG_CLIENT_PAUSE;
 	if (persist->aof->rewrite.last_failed)
 		flags |= RISK_FLAG_REWRITE_FAILED;
-	if (repl->sync_repl.on && !sync_repl_is_ready(&first->repl))
+	if (repl->sync_repl.on && !sync_repl_is_complete(&first->repl))
 		flags |= RISK_FLAG_LACKS_MEMBER;
 	if (persist->departed.path != NULL && !departed_slots_are_pending(&persist->departed))
 		flags |= RISK_FLAG_SLOTS_CHECKED;

@@ -27,7 +27,7 @@ struct text;
 enum risk_flag {
 	RISK_FLAG_PAUSED = 1,         /* by CLIENT PAUSE, FAILOVER or a shutdown */
 	RISK_FLAG_REWRITE_FAILED = 2, /* of the append-only file */
-	RISK_FLAG_LACKS_MEMBER = 4,   /* sync_ready is 0 */
+	RISK_FLAG_LACKS_MEMBER = 4,   /* see sync_repl_is_complete() */
 	RISK_FLAG_SLOTS_CHECKED = 8,  /* departed_slots.h has decided about the loaded file */
 	RISK_FLAG_CLIENT_PAUSE = 16,
 };

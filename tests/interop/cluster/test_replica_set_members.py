@@ -233,6 +233,30 @@ def test_init_needs_three_new_nodes_that_agree():
         lab.found()
 
 
+def test_a_node_is_ready_only_when_it_serves_and_all_three_have_joined():
+    def is_ready(who):
+        state = lab.state(who)
+        assert state.get("sync_ready") != "1" or (state["replica_set_state"] in ("primary", "replica") and state["sync_set_size"] == "2"), state
+        return state.get("sync_ready") == "1"
+
+    with ReplicaSet() as lab:
+        await_reason(lab, 1, "init")
+        assert [lab.state(who)["sync_ready"] for who in (1, 2, 3)] == ["0"] * 3
+        lab.ask(1, "CLUSTER", "INIT")
+        wait_until(lambda: sum(map(is_ready, (1, 2, 3))) == 3, "all are ready", WAIT_S)
+
+        primary, replica, lost = lab.settle()
+        lost_id = lab.ask(lost, "CLUSTER", "MYID")
+        lab.lose_folder(lost)
+        lab.ask(primary, "CLUSTER", "FORGET", lost_id)
+        wait_until(lambda: [len(lab.state(who).get("sync_members", "")) for who in (primary, replica)] == [len(lost_id)] * 2, "two are left", WAIT_S)
+        primary, replica = lab.settle(primary, replica)
+        assert not is_ready(primary) and not is_ready(replica)
+        await_risks(lab, primary, "member_missing")
+        lab.start(lost)
+        wait_until(lambda: sum(map(is_ready, (1, 2, 3))) == 3, "all are ready again", WAIT_S)
+
+
 def test_of_simultaneous_inits_exactly_one_founds_the_set():
     with ReplicaSet() as lab, contextlib.ExitStack() as stack:
         for who in 1, 2, 3:

@@ -3,6 +3,7 @@
 
 #include "app/data/repl/repl.h"
 #include "app/data/stream/peers.h"
+#include "app/db/exec/admit/set_gate.h"
 #include "app/db/exec/info_fields.h"
 #include "proto/base/elapsed.h"
 
@@ -50,19 +51,31 @@ replica_is_ready(const struct repl_lcore *l)
 }
 
 bool
-sync_repl_is_ready(const struct repl_lcore *l)
+sync_repl_is_complete(const struct repl_lcore *l)
 {
 	const struct repl *repl = l->node;
 	const struct sync_repl *s = &repl->sync_repl;
 	const struct roster *roster = &s->record.roster;
 	bool is_complete =
 		s->whole && !roster->pending && roster->set.count == roster->members.count;
+	if (group_is_replica_set(repl->group) && roster->members.count < SYNC_SET_MAX)
+		return false;
 	if (repl->role == REPL_REPLICA)
 		return repl_facts_link_up(repl->facts) &&
 		       (s->unguarded ||
 			(is_complete && is_recent(l, s->record_us) && replica_is_ready(l)));
 	return is_complete && commit_has_roster(repl) && s->refusal != SYNC_REPL_NO_LEASE &&
 	       commit_linked(repl) == roster->members.count && set_answers(l);
+}
+
+/* Returns false while a node of a replica set sends its clients away, or lets them wait. */
+static bool
+serves_its_set(const struct server_group *group)
+{
+	if (!group_is_replica_set(group))
+		return true;
+	enum set_state state = set_state_of(group);
+	return state == SET_PRIMARY || state == SET_REPLICA;
 }
 
 static bool
@@ -112,7 +125,7 @@ sync_repl_info(const struct repl_lcore *l, struct text *out)
 	const struct info_field fields[] = {
 		INFO_NUMBER("sync_replication", 1),
 		INFO_NUMBER("sync_whole", s->whole),
-		INFO_NUMBER("sync_ready", sync_repl_is_ready(l)),
+		INFO_NUMBER("sync_ready", sync_repl_is_complete(l) && serves_its_set(repl->group)),
 		INFO_TEXT("sync_members", join_ids(&roster->members, members)),
 		INFO_TEXT("sync_set", join_ids(&roster->set, set)),
 		INFO_NUMBER("sync_set_size", roster->set.count),
