@@ -336,6 +336,10 @@ report_user_problem(void *owner, struct config_place place, const char *text)
 		load->stopped = !report(load->files, &place, heading, text, load->error);
 }
 
+#define NEEDS_PASSWORD(why)                                                                        \
+	"a node on a DPDK port needs a password, " why ": set requirepass and masterauth, or "     \
+	"'protected-mode no' to serve every machine that can reach it"
+
 /* A DPDK port has no local clients. In protected mode, an upgraded replica would seem well until it
  * became a primary, and refused them all. */
 static bool
@@ -344,11 +348,10 @@ take_protection(struct config *config, struct config_files *files, char *error)
 	config_protect_by_default(config);
 	if (!config_lacks_protected_mode(config))
 		return true;
-	return report(files, &(struct config_place){0, 0}, NULL,
-		      "a node on a DPDK port needs a password, because the host's firewall does "
-		      "not protect it: set requirepass and masterauth, or 'protected-mode no' to "
-		      "serve every machine that can reach it",
-		      error);
+	const char *text = NEEDS_PASSWORD("because the host's firewall does not protect it");
+	if (config->aclfile[0] != '\0')
+		text = NEEDS_PASSWORD("and the aclfile gives the user default none");
+	return report(files, &(struct config_place){0, 0}, NULL, text, error);
 }
 
 bool

@@ -62,6 +62,17 @@ def test_a_dpdk_port_needs_a_password_or_a_word_on_protected_mode(text, tmp_path
         assert output_of("--check", "node.conf", *remedy, folder=tmp_path)[0] == 0
 
 
+@pytest.mark.shapes("one")
+def test_a_saved_nopass_is_named_at_the_next_start(tmp_path):
+    with node_of(tmp_path, "", f"user default on >{WORD} {RIGHTS}"), Connection((NODE_IP, PORT), 20) as client:
+        for words in (("AUTH", WORD), ("ACL", "SETUSER", "default", "nopass"), ("ACL", "SAVE")):
+            client.call(*words)
+    argv = ["--check", "node.conf", "--ip", f"{NODE_IP}/24"]
+    status, output = output_of(*argv, folder=tmp_path)
+    assert status == 1 and "the aclfile gives the user default none: set requirepass" in output, output
+    assert output_of(*argv, "--requirepass", WORD, folder=tmp_path)[0] == 0
+
+
 @pytest.mark.shapes("two", "kernel")
 def test_a_node_that_loses_its_password_refuses_other_machines(tmp_path):
     with node_of(tmp_path, f"requirepass {WORD}"):
