@@ -721,7 +721,7 @@ const struct risk risk_table[] = {
 	{"cluster_down", RISK_CRITICAL, cluster_down, CLUSTER, 0, "PollisClusterDown", 60,
 	 "A node reports cluster_state:fail",
 	 "Resolve the other risks, start the primaries that are down, or check the links between "
-	 "the bus ports."},
+	 "the bus ports. A new node of a replica set logs what it waits for, such as CLUSTER INIT."},
 	{"replica_behind", RISK_WARNING, replica_behind, ANY_NODE, 0, "PollisReplicaDisconnected", 300,
 	 "A replica is not up to date",
 	 "Remove the cause that master_link_error names in its INFO, such as a wrong masterauth. "
@@ -740,7 +740,8 @@ const struct risk risk_table[] = {
 	{"no_replica", RISK_WARNING, no_replica, CLUSTER, 0, "PollisNoReplica", 900,
 	 "A shard has no replica that is ready to take over",
 	 "Restore its replica, or add one with CLUSTER REPLICATE. One with "
-	 "cluster-replica-no-failover does not count."},
+	 "cluster-replica-no-failover does not count. In a replica set, only start the other "
+	 "nodes, which join by themselves."},
 	{"member_missing", RISK_WARNING, member_missing, CLUSTER, 0, "PollisShardLacksMember", 300,
 	 "A shard with sync-replication lacks a member",
 	 "Start or replace it before you stop another."},
@@ -768,7 +769,7 @@ const struct risk risk_table[] = {
 	 "Spread the primaries over three zones with CLUSTER FAILOVER, or set cluster-failback."},
 	{"shard_needs_zone", RISK_WARNING, shard_needs_zone, CLUSTER, 0, "PollisZoneRisk", 900,
 	 "The loss of one zone would stop a shard",
-	 "Give it a replica in another zone."},
+	 "Move a replica to another zone, or in a cluster, add one there."},
 	{"keeper_missing", RISK_WARNING, keeper_missing, ANY_NODE, 0, "PollisKeeperMissing", 300,
 	 "A node lacks a keeper, so a crash can cost cluster-node-timeout",
 	 "Its log has the reason. Restart the node."},
@@ -794,13 +795,14 @@ const struct risk risk_table[] = {
 	{"bus_refusals", RISK_WARNING, bus_refusals, CLUSTER, 0, "PollisBusRefusals", 300,
 	 "A node is refused on the cluster bus",
 	 "If it is your node and belongs to this cluster, run the CLUSTER MEET that the report "
-	 "names. Otherwise stop it, or block its address."},
+	 "names. In a replica set, give it the set's password and replica-set line instead. If it "
+	 "is a stranger, stop it, or block its address."},
 	{"many_clients", RISK_WARNING, many_clients, ANY_NODE, 0, "PollisManyClients", 300,
 	 "A node is close to maxclients",
 	 "Close unused connections with CLIENT KILL, or raise maxclients."},
 	{"memory_low", RISK_WARNING, memory_low, ANY_NODE, 0, "PollisMemoryLow", 600,
 	 "The memory is nearly full",
-	 "Give the node more memory, let it evict keys, or add a shard."},
+	 "Give the node more memory, let it evict keys, or in a cluster, add a shard."},
 	{"certificate_expires", RISK_WARNING, certificate_expires, ANY_NODE, 0,
 	 "PollisCertificateExpires", 0,
 	 "A certificate expires within 14 days",

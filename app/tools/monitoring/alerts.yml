@@ -166,7 +166,8 @@ groups:
         annotations:
           summary: >-
             A node reports cluster_state:fail. Resolve the other risks, start the primaries that are
-            down, or check the links between the bus ports.
+            down, or check the links between the bus ports. A new node of a replica set logs what it
+            waits for, such as CLUSTER INIT.
 
       - alert: PollisReplicaDisconnected
         expr: redis_cluster_risk_replica_behind{job="pollis"} == 1
@@ -213,7 +214,8 @@ groups:
         annotations:
           summary: >-
             A shard has no replica that is ready to take over. Restore its replica, or add one with
-            CLUSTER REPLICATE. One with cluster-replica-no-failover does not count.
+            CLUSTER REPLICATE. One with cluster-replica-no-failover does not count. In a replica
+            set, only start the other nodes, which join by themselves.
 
       - alert: PollisShardLacksMember
         expr: redis_cluster_risk_member_missing{job="pollis"} == 1
@@ -288,7 +290,8 @@ groups:
         labels: {severity: warning, risk: shard_needs_zone}
         annotations:
           summary: >-
-            The loss of one zone would stop a shard. Give it a replica in another zone.
+            The loss of one zone would stop a shard. Move a replica to another zone, or in a
+            cluster, add one there.
 
       - alert: PollisKeeperMissing
         expr: redis_cluster_risk_keeper_missing{job="pollis"} == 1
@@ -353,7 +356,8 @@ groups:
         annotations:
           summary: >-
             A node is refused on the cluster bus. If it is your node and belongs to this cluster,
-            run the CLUSTER MEET that the report names. Otherwise stop it, or block its address.
+            run the CLUSTER MEET that the report names. In a replica set, give it the set's password
+            and replica-set line instead. If it is a stranger, stop it, or block its address.
 
       - alert: PollisManyClients
         expr: redis_cluster_risk_many_clients{job="pollis"} == 1
@@ -370,7 +374,8 @@ groups:
         labels: {severity: warning, risk: memory_low}
         annotations:
           summary: >-
-            The memory is nearly full. Give the node more memory, let it evict keys, or add a shard.
+            The memory is nearly full. Give the node more memory, let it evict keys, or in a
+            cluster, add a shard.
 
       - alert: PollisCertificateExpires
         expr: redis_cluster_risk_certificate_expires{job="pollis"} == 1

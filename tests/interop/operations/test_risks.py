@@ -169,6 +169,12 @@ def test_a_test_brings_each_risk_about():
     assert [name for name, risk in RISKS.items() if "=" in risk.problem + risk.remedy] == []
 
 
+def test_a_remedy_whose_command_a_replica_set_refuses_says_what_to_do_there():
+    of_slots = {"slots_unassigned", "keys_hidden", "slots_open", "migration_waits"}  # a set raises none of them
+    refused = re.compile(r"--cluster|CLUSTER (?!FAILOVER|FORGET|INFO|INIT)[A-Z]")
+    assert {name for name, risk in RISKS.items() if refused.search(risk.remedy) and "In a replica set" not in risk.remedy} == of_slots
+
+
 def test_the_released_alerts_and_risks_are_kept():
     rules, tool = (pathlib.Path(MONITORING, file).read_text() for file in ("alerts.yml", "pollis-status"))
     assert set(re.findall(r"alert: Pollis(\w+)", rules)) >= set("""Down ClusterDown ShardStopped ShardLacksMember ZoneRisk ReplicaDisconnected
