@@ -242,7 +242,8 @@ START_TEST(numbers_reach_commands_as_printf_writes_them)
 {
 	struct server_fixture *d = server_fixture_open(1);
 	const char *reply = eval(d,
-				 "return {redis.call('echo', 0/0), redis.call('echo', -(0/0)), "
+				 "local nan = math.abs(0/0) "
+				 "return {redis.call('echo', -nan), redis.call('echo', nan), "
 				 "redis.call('echo', -1/0), redis.call('echo', 0.1 + 0.2)}",
 				 NULL);
 	ck_assert_str_eq(reply, "*4\r\n$4\r\n-nan\r\n$3\r\nnan\r\n$4\r\n-inf\r\n"
