@@ -79,14 +79,15 @@ class WithSentinels(Cluster):
 
     def ready(self) -> Who:
         """Waits until every sentinel shows two replicas and two other sentinels that are up. Returns
-        the primary."""
+        the primary. The flag master_down is a sentinel's last answer about a primary, and in Valkey
+        it outlasts the failover."""
         def seen() -> list[list[tuple[str, str]]]:
-            return [[(row["flags"], row.get("master-link-status", "ok"))
+            return [[(row["flags"].replace(",master_down", ""), row.get("master-link-status", "ok"))
                      for subcommand in ("REPLICAS", "SENTINELS") for row in self.rows(who, subcommand)]
                     for who in self.members]
 
         wait_until(lambda: seen() == 3 * [2 * [("slave", "ok")] + 2 * [("sentinel", "ok")]],
-                   "the sentinels see that all are up", WAIT_S, every=0.1, tolerate=(Down, Refusal))
+                   lambda: f"the sentinels see that all are up: {seen()}", WAIT_S, every=0.1, tolerate=(Down, Refusal))
         return self.await_named(*self.members)
 
     def freeze_host(self, who: Who) -> None:
