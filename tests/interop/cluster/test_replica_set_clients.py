@@ -112,6 +112,18 @@ def test_members_look_like_a_standalone_primary_and_its_replicas():
             assert "cluster support disabled" in alone and str(queued) == alone, words
 
 
+def test_the_slow_log_omits_the_acknowledgements_of_replicas():
+    with replica_set() as lab:
+        primary, _, _ = lab.settle()
+        with Connection(lab.address(primary), WAIT_S) as client:
+            client.call("CONFIG", "SET", "slowlog-log-slower-than", 0)
+            client.call("SET", "k", 1)
+            client.call("REPLCONF", "listening-port", 1)
+            logged = [entry[3][:2] for entry in client.call("SLOWLOG", "GET", -1)]
+        assert [b"SET", b"k"] in logged
+        assert [words for words in logged if words[0] == b"REPLCONF"] == [[b"REPLCONF", b"listening-port"]]
+
+
 @pytest.mark.shapes("two")
 def test_a_new_node_is_no_empty_database():
     with ReplicaSet() as lab:

@@ -125,12 +125,16 @@ add_entry(struct server *server, enum log_kind kind, const struct words *words, 
 	trim(server, kind, max_len(&server->config, kind));
 }
 
+/* Redis also logs a replica's REPLCONF ACK, but gets only one a second. Synchronous replicas send
+ * one for each write, and with a low threshold these would displace the clients' commands. */
 void
 slowlog_note(struct server *server, enum log_kind kind, const struct call *call, uint64_t value)
 {
 	const struct session *session = session_origin(call->session);
 	char path[SESSION_PATH_MAX];
 	struct words words;
+	if ((session->flags & SESSION_REPLICA) != 0 && call_is(call, "replconf"))
+		return;
 	cut_words(call, &words);
 	add_entry(server, kind, &words,
 		  span_of(session_shown_address(server, session, session->address, path)),
