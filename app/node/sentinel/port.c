@@ -1,5 +1,5 @@
 /* app/node/sentinel/port.c - a client is in the queue of those to serve, in the queue of those that
- * wait for a primary, or in neither. Replies are built in one buffer, and sent from the heap. */
+ * wait, or in neither. Replies are built in one buffer, and sent from the heap. */
 #include "app/node/sentinel/port.h"
 
 #include <stdlib.h>
@@ -22,6 +22,7 @@
 #define READ_MAX        4096u
 #define OUTPUT_ENOUGH   (16u << 10)        /* a client with so many queued bytes runs no request */
 #define MEMORY_MAX      ((size_t)16 << 20) /* for all clients; 2 KB each if the port is full */
+#define HEAD_START_US   20000u             /* of the replicas; a few round trips between zones */
 
 TAILQ_HEAD(client_queue, sentinel_client);
 
@@ -31,6 +32,7 @@ struct sentinel_client {
 	bool is_peer_done;
 	bool is_closing; /* it counts until it has taken its last reply */
 	size_t memory;
+	uint64_t held_until_us;     /* 0: it has not been held back */
 	struct client_queue *queue; /* NULL: none */
 	TAILQ_ENTRY(sentinel_client) in_queue;
 	LIST_ENTRY(sentinel_client) in_all;
@@ -315,6 +317,19 @@ read_input(struct sentinel_port *port, struct sentinel_client *client)
 	return SENTINEL_RAN;
 }
 
+/* go-redis retries its sentinel for 4 s before it asks another. So a primary lets the replicas
+ * answer first, whose ports survive its crash. */
+static bool
+holds_back(const struct sentinel_port *port, struct sentinel_client *client)
+{
+	if (!client->session.keeps_fastest)
+		return false;
+	if (client->held_until_us == 0)
+		client->held_until_us = port->now_us + HEAD_START_US;
+	return port->view.primary == 0 && port->view.successor != SENTINEL_NO_MEMBER &&
+	       port->now_us < client->held_until_us;
+}
+
 /* Returns the number of steps. A client with enough output comes back with CONN_WRITABLE. */
 static unsigned
 serve_client(struct sentinel_port *port, struct sentinel_client *client)
@@ -326,7 +341,9 @@ serve_client(struct sentinel_port *port, struct sentinel_client *client)
 	if (conn_queued(client->conn) > OUTPUT_ENOUGH)
 		return 1;
 	for (; step == SENTINEL_RAN && steps < CLIENT_STEPS; steps++) {
-		step = sentinel_session_step(&client->session, &port->context, w);
+		step = holds_back(port, client)
+			       ? SENTINEL_WAITS
+			       : sentinel_session_step(&client->session, &port->context, w);
 		if (step == SENTINEL_NEEDS_INPUT)
 			step = read_input(port, client);
 	}

@@ -132,6 +132,14 @@ run_ok(const struct request *r)
 }
 
 static void
+run_setinfo(const struct request *r)
+{
+	if (span_is(r->argv[2], "lib-name"))
+		r->session->keeps_fastest = span_begins(r->argv[3], SPAN("go-redis"));
+	resp_ok(r->w);
+}
+
+static void
 run_client_id(const struct request *r)
 {
 	resp_integer(r->w, (int64_t)r->session->id);
@@ -313,7 +321,7 @@ static const struct row rows[] = {
 	{"sentinel", "help",       2, run_help,      0, "HELP"},
 	{"client",   "id",         2, run_client_id, 0, "ID"},
 	{"client",   "setname",    3, run_ok,        0, "SETNAME <name>"},
-	{"client",   "setinfo",    4, run_ok,        0, "SETINFO <attribute> <value>"},
+	{"client",   "setinfo",    4, run_setinfo,   0, "SETINFO <attribute> <value>"},
 	{"client",   "help",       2, run_help,      0, "HELP"},
 	{"hello",        NULL, -1, run_hello,       0, NULL},
 	{"auth",         NULL, -2, run_auth,        0, NULL},

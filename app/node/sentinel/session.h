@@ -20,6 +20,7 @@
 struct sentinel_session {
 	uint64_t id;
 	uint8_t protocol;
+	bool keeps_fastest; /* its library asks all sentinels, and stays with the first to answer */
 	struct sentinel_subscriptions subscriptions;
 	struct buffer user, password; /* of the last AUTH; user is empty without one */
 	struct buffer input;

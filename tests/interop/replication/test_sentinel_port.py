@@ -194,6 +194,18 @@ def test_a_primary_that_shuts_down_announces_its_successor():
             assert events_until(listener, "+switch-master")[-1][1] == f"{NAME} {place(lab, primary)} {place(lab, winner)}"
 
 
+def test_a_primary_gives_its_replicas_a_head_start_with_go_redis():
+    """A slow machine only lengthens the wait. PING makes the node read its clock after we have."""
+    with SentinelSet() as lab:
+        primary = lab.ready()
+        with lab.connect_sentinel(primary) as client:
+            begun = time.monotonic()
+            client.call("PING")
+            client.send(("CLIENT", "SETINFO", "LIB-NAME", "go-redis(,go1.25)"), ADDRESS)
+            assert [client.receive(), client.receive()] == [b"OK", place(lab, primary).encode().split()]
+            assert time.monotonic() - begun > 0.019
+
+
 def is_turned_away(lab, who):
     try:
         return not lab.ask_sentinel(who, "PING")
