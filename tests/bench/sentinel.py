@@ -14,8 +14,10 @@ and all libraries write during the same one, each with a pause of 5 ms between i
   sentinel the library asks the sentinels
   haproxy  it knows only the address of HAProxy, which has app/packaging/haproxy.cfg
 
-The host that fails is the first in each client's list of sentinels, which is the worst place.
-A library hangs if it has not written 8 s after the other sentinels have named a new primary.
+The host that fails is the first in each client's list of sentinels, which is the worst place. By
+default, redis-py tries a dead sentinel four times, with random pauses that add up to at most 14 s.
+A library hangs if it has not written 15 s after the other sentinels have named a new primary, or
+8 s if the host is frozen.
 The limit applies to kill on kernel sockets, with default timeouts.
 """
 from __future__ import annotations
@@ -40,7 +42,7 @@ from lab.sentinel_clients import LIBRARIES, Settings, Writer, program
 from lab.sentinels import STOCK, SentinelSet, StockSentinels, WithSentinels
 
 LIMIT = 0.3  # of Valkey's gap
-HANG_S = 8
+HANG_S = {"kill": 15, "frozen": 8}
 TIMEOUTS = {"default": (0, 0), "connect": (100, 0), "both": (100, 500)}  # to connect, and for a reply
 FAULTS = {"kill": ("default", "connect"), "frozen": ("default", "both")}  # and their timeouts
 SHAPES = {"kernel": "kernel", "taps": "one"}
@@ -114,7 +116,7 @@ def fail_over(case: Case, commands: Mapping[str, Sequence[str]]) -> dict[tuple[s
             time.sleep(0.5)  # polls would compete with the election
             lab.await_named(*(who for who in lab.members if who != primary))
             named_s = time.time()
-            became(lambda: all_write_after(named_s), HANG_S, every=0.25)
+            became(lambda: all_write_after(named_s), HANG_S[case.fault], every=0.25)
             return {key: result_of(writer, struck_s, named_s) for key, writer in writers.items()}
 
 

@@ -5,8 +5,6 @@ import sys
 import time
 
 from redis import Redis, RedisError, Sentinel
-from redis.backoff import NoBackoff
-from redis.retry import Retry
 
 settings = json.loads(sys.argv[1])
 addresses = [(each["host"], each["port"]) for each in settings["addresses"]]
@@ -14,7 +12,7 @@ timeouts = {option: settings[name] / 1000 for name, option in
             (("connect_ms", "socket_connect_timeout"), ("reply_ms", "socket_timeout")) if settings[name]}
 if settings["name"]:
     # By default it tries a dead sentinel three more times, after pauses of up to 2, 4 and 8 s.
-    options = {**timeouts, "retry": Retry(NoBackoff(), 0)} if timeouts else None
+    options = {**timeouts, "retry": None} if timeouts else None
     client = Sentinel(addresses, sentinel_kwargs=options, **timeouts).master_for(settings["name"], password=settings["password"])
 else:
     client = Redis(*addresses[0], password=settings["password"], **timeouts)
