@@ -1,5 +1,5 @@
 """Four job queues with the manual's settings go through the same faults, on a replica set and on
-Valkey with three sentinels. pytest -s shows the times and counts.
+Valkey with three sentinels. pytest -rP shows the times and counts.
 
 An acknowledged job that has not run at the end is one of these:
 
@@ -10,13 +10,14 @@ An acknowledged job that has not run at the end is one of these:
 import contextlib
 import pathlib
 import signal
+import subprocess
 import time
 
 import pytest
 
 from lab import Processes, Wires, became, wait_until
 from lab.background import running
-from lab.job_queues import FRAMEWORKS, WORKERS, Application, program, tokens_in
+from lab.job_queues import FRAMEWORKS, WORKERS, Application, program, settings, tokens_in
 from lab.sentinels import SentinelSet, StockSentinels
 
 pytestmark = [pytest.mark.long, pytest.mark.alone, pytest.mark.timeout(1200)]
@@ -127,3 +128,25 @@ def test_the_same_settings_suit_valkey_with_sentinels():
     """It may lose jobs, but no worker stops."""
     with trial_on(StockSentinels(*OPTIONS)) as trial:
         assert all(counts["added"] > counts["lost"] for counts in trial.counts().values())
+
+
+TWO_THREADS_ASK = """
+import threading, unittest.mock, redis
+both_have_asked = threading.Barrier(2, timeout=60)
+def answer():
+    both_have_asked.wait()
+    return {"shop": {"is_master": True, "is_sdown": False, "is_odown": False, "num-other-sentinels": 2, "ip": "", "port": 0}}
+dead, second, third = (unittest.mock.Mock(sentinel_masters=each) for each in (unittest.mock.Mock(side_effect=redis.ConnectionError), answer, answer))
+sentinels.sentinels = [dead, second, third]
+other = threading.Thread(target=sentinels.discover_master, args=["shop"])
+other.start()
+sentinels.discover_master("shop")
+other.join()
+assert sentinels.sentinels == [second, dead, third], sentinels.sentinels
+"""
+
+
+def test_the_two_threads_of_an_rq_worker_lose_no_sentinel():
+    """Both look for the new primary at once. With redis-py's own class, one sentinel is left after two failovers."""
+    python = program("RQ")[0]
+    subprocess.run([python, "-c", settings("RQ", 3 * ["127.0.0.1"]) + "\n" + TWO_THREADS_ASK], check=True, timeout=120)
