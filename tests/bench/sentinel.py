@@ -16,6 +16,7 @@ and all libraries write during the same one, each with a pause of 5 ms between i
 
 The host that fails is the first in each client's list of sentinels, which is the worst place. By
 default, redis-py tries a dead sentinel four times, with random pauses that add up to at most 14 s.
+go-redis ignores the order, and stays with the sentinel that has answered first.
 A library hangs if it has not written 15 s after the other sentinels have named a new primary, or
 8 s if the host is frozen.
 The limit applies to kill on kernel sockets, with default timeouts.
@@ -72,6 +73,9 @@ class Case(NamedTuple):
     fault: str
     server: str = VALKEY  # or one of SHAPES
     route: str = "sentinel"
+
+
+LIMITED = Case("kill", "kernel")
 
 
 class Result(NamedTuple):
@@ -136,7 +140,7 @@ def print_table(case: Case, timeouts: str, libraries: Sequence[str], results: Re
         own_ms, peer_ms = (statistics.median(result.gap_ms for result in rounds) for rounds in (ours, theirs))
         ratio = f"{own_ms / peer_ms:.2f}" if math.isfinite(own_ms + peer_ms) else "-"
         print(f"{library:13}{columns(ours)}{columns(theirs)}{ratio:>7}")
-        if (case, timeouts) == (Case("kill", "kernel"), "default") and not own_ms / peer_ms <= LIMIT:
+        if (case, timeouts) == (LIMITED, "default") and not own_ms / peer_ms <= LIMIT:
             misses.append(f"{library} has {ratio} of Valkey's gap")
         if any(result.lost for result in ours):
             misses.append(f"{library} has lost writes: {' '.join(case)}")
@@ -146,6 +150,7 @@ def print_table(case: Case, timeouts: str, libraries: Sequence[str], results: Re
 def parse_arguments() -> argparse.Namespace:
     parser = argparse.ArgumentParser(description=__doc__, formatter_class=argparse.RawDescriptionHelpFormatter)
     parser.add_argument("--rounds", type=int, default=5, help="the median counts (default 5)")
+    parser.add_argument("--brief", action="store_true", help="on kernel sockets, run only the case with a limit")
     for option, choices in (("faults", [*FAULTS]), ("servers", [*SHAPES]), ("routes", [*ROUTES]), ("libraries", [*LIBRARIES])):
         parser.add_argument(f"--{option}", nargs="+", choices=choices, default=choices, help="by default all")
     return parser.parse_args()
@@ -154,6 +159,8 @@ def parse_arguments() -> argparse.Namespace:
 def main() -> int:
     options = parse_arguments()
     cases = [Case(fault, server, route) for fault in options.faults for server in options.servers for route in options.routes]
+    if options.brief:
+        cases = [case for case in cases if case.server != "kernel" or case == LIMITED]
     results: Results = collections.defaultdict(list)
     os.environ[drivers.SWITCH] = "1"
     with tempfile.TemporaryDirectory() as folder:
