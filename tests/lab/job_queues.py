@@ -103,6 +103,9 @@ class Application(Background):
     def hold(self) -> None:
         (self.folder / "hold").touch()
 
+    def is_held(self) -> bool:
+        return any("-idle-" in token for token in self.noted("began") - self.noted("ran"))
+
     def release(self) -> None:
         (self.folder / "hold").unlink()
 

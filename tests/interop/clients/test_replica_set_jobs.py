@@ -33,16 +33,17 @@ class Trial:
         self.inherited = set()  # the jobs in the files of new primaries
         self.failovers = 0
 
-    def await_jobs(self, kinds, verb="ran"):
+    def await_jobs(self, kinds, held=False):
         """Adds a job for each worker. Returns when each framework's last one was seen to run.
-        A pop that a worker has given up may take a job along, so each gets another now and then."""
+        A pop that a worker has given up may take a job along, so each gets another now and then.
+        With held, it waits until an idle job is under way, which may be such a spare one."""
         tokens = {(each, kind): set() for each in self.applications for kind in kinds}
         done_at, added_at = {}, {}
 
         def poll():
             for each, kind in list(tokens):
                 assert each.workers[kind].poll() is None, each.describe(kind)
-                if tokens[each, kind] & set(each.noted(verb)):
+                if each.is_held() if held else tokens[each, kind] & set(each.noted("ran")):
                     done_at[each.name] = time.monotonic()
                     del tokens[each, kind]
                 elif time.monotonic() > added_at.get((each, kind), 0) + 5 and (token := each.add(kind)):
@@ -59,7 +60,7 @@ class Trial:
         was_primary = lab.ready() == victim
         for each in self.applications:
             each.hold()
-        self.await_jobs(["idle"], "began")
+        self.await_jobs(["idle"], held=True)
         struck_at = time.monotonic()
         strike(victim)
         primary = lab.await_named(*(who for who in lab.members if who != victim))
