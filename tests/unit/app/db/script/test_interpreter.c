@@ -140,6 +140,32 @@ START_TEST(json_of_a_long_text_takes_little_more_memory_than_the_text)
 }
 END_TEST
 
+/* Words of eight bytes are copied at once, and a single byte never is. */
+START_TEST(json_of_a_text_is_that_of_its_single_bytes)
+{
+	struct fixture *f = fixture_create(MEMORY);
+	uint8_t text[40];
+	struct prng prng;
+	prng_seed(&prng, 105);
+	for (unsigned round = 0; round < 20 * 256; round++) {
+		size_t len = 1 + prng_below(&prng, sizeof(text));
+		for (size_t i = 0; i < len; i++)
+			text[i] = (uint8_t) " !#.0[]~\x80\xff"[prng_below(&prng, 10)];
+		text[prng_below(&prng, len)] = (uint8_t)round;
+		fixture_eval(f,
+			     SPAN("local json = cjson.encode(ARGV[1]) "
+				  "local plain = ARGV[1]:gsub('.', function(c) "
+				  " return cjson.encode(c):sub(2, -2) end) "
+				  "return json == '\"' .. plain .. '\"' "
+				  " and cjson.decode(json) == ARGV[1]"),
+			     2, &(struct span){text, len}, 0, 1);
+		ck_assert_msg(strcmp((const char *)f->reply, ":1\r\n") == 0, "round %u: %s", round,
+			      f->reply);
+	}
+	fixture_free(f);
+}
+END_TEST
+
 static void *
 no_alloc(struct allocator *a, size_t size)
 {
@@ -498,7 +524,8 @@ main(void)
 		any_string_has_its_own_bytes_and_the_hash_of_the_plain_loop,
 		a_block_shrinks_without_memory_and_is_released_whole, replies_become_values,
 		errors_of_commands_are_counted_once, keys_and_arguments_are_new_for_each_run,
-		memory_is_bounded, json_of_a_long_text_takes_little_more_memory_than_the_text,
+		memory_is_bounded, json_of_a_text_is_that_of_its_single_bytes,
+		json_of_a_long_text_takes_little_more_memory_than_the_text,
 		a_node_without_memory_fails_the_script_and_goes_on,
 		many_scripts_do_not_fill_the_interpreter, garbage_is_collected_before_the_bound,
 		killed_script_does_not_survive, words_of_commands_are_limited_by_the_stack_alone,

@@ -138,6 +138,56 @@ START_TEST(the_longest_common_subsequence_is_one_and_is_longest)
 }
 END_TEST
 
+#define LCS_LEN_MAX 200 /* a row has up to four words */
+
+/* Fills the table cell by cell, and walks back as Redis does: to the left if that loses nothing. */
+static size_t
+plain_lcs(const char *a, const char *b, char *common)
+{
+	static uint8_t longest[LCS_LEN_MAX + 1][LCS_LEN_MAX + 1];
+	size_t i, j = 0;
+	for (i = 0; a[i] != '\0'; i++)
+		for (j = 0; b[j] != '\0'; j++) {
+			uint8_t up = longest[i][j + 1], left = longest[i + 1][j];
+			uint8_t best = up > left ? up : left;
+			longest[i + 1][j + 1] = a[i] == b[j] ? (uint8_t)(longest[i][j] + 1) : best;
+		}
+	size_t len = longest[i][j];
+	for (size_t at = len; at > 0;) {
+		if (a[i - 1] == b[j - 1]) {
+			common[--at] = a[--i];
+			j--;
+		} else if (longest[i - 1][j] > longest[i][j - 1]) {
+			i--;
+		} else {
+			j--;
+		}
+	}
+	return len;
+}
+
+START_TEST(long_texts_have_the_subsequence_of_the_plain_table)
+{
+	struct prng prng;
+	prng_seed(&prng, 105);
+	struct server_fixture *d = server_fixture_open(2);
+	for (unsigned round = 0; round < 500; round++) {
+		char words[2][LCS_LEN_MAX + 1] = {0}, common[LCS_LEN_MAX], text[3 * LCS_LEN_MAX];
+		for (unsigned k = 0; k < 2; k++) {
+			uint64_t letters = 1 + prng_below(&prng, 1 + prng_below(&prng, 26));
+			for (size_t i = 1 + prng_below(&prng, LCS_LEN_MAX); i > 0; i--)
+				words[k][i - 1] = (char)('a' + prng_below(&prng, letters));
+		}
+		snprintf(text, sizeof(text), "MSET x %s y %s", words[0], words[1]);
+		say(d, text);
+		int len = (int)plain_lcs(words[0], words[1], common);
+		snprintf(text, sizeof(text), "$%d\r\n%.*s\r\n", len, len, common);
+		ck_assert_str_eq(say(d, "LCS x y"), text);
+	}
+	server_fixture_close(d);
+}
+END_TEST
+
 /* ---- feed.h "Replay gives the same data" ---- */
 
 static void
@@ -201,6 +251,7 @@ main(void)
 {
 	return RUN_CASES("key", a_key_moves_with_its_time_to_any_lcore,
 			 what_was_dumped_is_restored_and_nothing_cut_or_bent_is,
+			 long_texts_have_the_subsequence_of_the_plain_table,
 			 the_longest_common_subsequence_is_one_and_is_longest,
 			 replicas_are_told_what_changed_and_nothing_else,
 			 restore_with_a_ttl_that_overflows_keeps_the_key);
