@@ -56,6 +56,11 @@ config_refuse_set(const struct config *config)
 	if (!config->replica_read_only)
 		return "replica-set would lose what is written to a replica: remove "
 		       "replica-read-only no";
+	if (!config->sync_eligible)
+		return "replica-set needs all three nodes as members: remove sync-eligible no";
+	if (config->cluster_replica_no_failover == NO_FAILOVER_YES)
+		return "replica-set needs all three nodes as members: use cluster-replica-priority "
+		       "instead of cluster-replica-no-failover yes";
 	if (config->lcore_port != 0)
 		return "replica-set shows no slots to clients: remove lcore-ports";
 	if (slot_metrics_of(config->cluster_slot_stats) != 0)

@@ -378,7 +378,7 @@ def test_config_set_changes_only_the_addresses():
     with ReplicaSet(count=1) as lab:
         for name, value, why in (("replica-set", "", "only the addresses"), ("replica-set", LINE.replace("shop", "other"), "only the addresses"),
                                  ("sync-replication", "no", "synchronously"), ("cluster-shard-timeout", 0, "shard timeout"),
-                                 ("replica-read-only", "no", "would lose")):
+                                 ("replica-read-only", "no", "would lose"), ("cluster-replica-no-failover", "yes", "all three")):
             with pytest.raises(Refusal, match=why):
                 lab.ask(1, "CONFIG", "SET", name, value)
         lab.ask(1, "CONFIG", "SET", "replica-set", LINE, "cluster-shard-timeout", 100)

@@ -56,6 +56,8 @@ START_TEST(contradictions_are_refused_before_and_after_the_line)
 					    "cluster-shard-timeout 0",
 					    "replicaof 192.0.2.1 6379",
 					    "replica-read-only no",
+					    "sync-eligible no",
+					    "cluster-replica-no-failover yes",
 					    "lcore-ports 7000",
 					    "cluster-slot-stats-enabled yes",
 					    "cluster-databases 16"};
