@@ -6,6 +6,7 @@
  */
 #include "app/node/cluster/gate.h"
 
+#include <stdio.h>
 #include <stdlib.h>
 
 #include "app/db/config/config.h"
@@ -22,6 +23,7 @@
 
 #define MODULE_HEAD_SIZE 13u
 #define DEFAULT_USER     SPAN("default")
+#define ADVICE_MAX       (REFUSALS_CURE_MAX + 64)
 
 struct gate {
 	struct gate_options of;
@@ -262,6 +264,17 @@ on_answer_to_knock(struct gate *gate, struct gate_link *link, const struct bus_m
 	return only(GATE_FAILED);
 }
 
+/* Says how to admit a refused node, at the place that refuses it. A set has no CLUSTER MEET. */
+static const char *
+advice(const struct gate *gate, const struct refused_address *a, const char *verb,
+       const char *place, char text[ADVICE_MAX])
+{
+	if (gate->of.cluster->config.is_replica_set)
+		return "both need the same password and replica-set line";
+	snprintf(text, ADVICE_MAX, "%s %s %s", verb, a->cure, place);
+	return text;
+}
+
 void
 gate_on_end(struct gate *gate, const struct gate_link *link)
 {
@@ -274,14 +287,16 @@ gate_on_end(struct gate *gate, const struct gate_link *link)
 			      link->is_for_meet ? 0 : own->node_timeout_ms, gate->now_ms);
 	if (a == NULL)
 		return;
-	char peer[ADDRESS_ENDPOINT_MAX];
+	char peer[ADDRESS_ENDPOINT_MAX], text[ADVICE_MAX];
+	const char *place =
+		link->is_for_meet ? "there, and repeat CLUSTER MEET here at once" : "there";
 	refusals_write_cure(a, &us);
 	if (refusals_take_report(a, gate->now_ms))
 		log_warning("The node with the cluster bus %s refuses this one: it does not know "
-			    "it as a member%s. If they belong together, run %s there%s",
+			    "it as a member%s. If they belong together, %s",
 			    address_endpoint_text(link->peer.address, link->peer.port, peer),
-			    link->is_for_meet ? ", and accepts none of its passwords" : "", a->cure,
-			    link->is_for_meet ? ", and repeat CLUSTER MEET here at once" : "");
+			    link->is_for_meet ? ", and accepts none of its passwords" : "",
+			    advice(gate, a, "run", place, text));
 }
 
 /* ---- the end that accepts ---- */
@@ -406,10 +421,12 @@ note_refusal(struct gate *gate, const struct gate_link *link, const struct bus_h
 						  patience_ms, gate->now_ms);
 	if (a == NULL)
 		return;
+	char text[ADVICE_MAX];
 	refusals_write_cure(a, &node);
 	if (refusals_take_report(a, gate->now_ms))
-		log_warning("Refused %s on the cluster bus: %s. If it is your node, run %s here",
-			    a->refused, cause_of_refusal(gate, link, head), a->cure);
+		log_warning("Refused %s on the cluster bus: %s. If it is your node, %s", a->refused,
+			    cause_of_refusal(gate, link, head),
+			    advice(gate, a, "run", "here", text));
 }
 
 /* A link that belongs to a member ends with that member. Any other one would outlast a new password
@@ -455,16 +472,16 @@ gate_on_frame(struct gate *gate, struct gate_link *link, const struct bus_msg *m
 bool
 gate_describe_refusals(const struct gate *gate, struct text *t)
 {
-	char address[ADDRESS_TEXT_MAX];
+	char address[ADDRESS_TEXT_MAX], text[ADVICE_MAX];
 	unsigned count = 0;
 	const struct refused_address *by_us = refusals_lasting(&gate->by_us, gate->now_ms, &count);
 	const struct refused_address *of_us = refusals_lasting(&gate->of_us, gate->now_ms, &count);
 	if (by_us != NULL)
-		text_add(t, "it refuses %s; the cure is %s on this node", by_us->refused,
-			 by_us->cure);
+		text_add(t, "it refuses %s; %s", by_us->refused,
+			 advice(gate, by_us, "the cure is", "on this node", text));
 	else if (of_us != NULL)
-		text_add(t, "%s refuses it; the cure is %s on that node",
-			 address_text(of_us->address, address), of_us->cure);
+		text_add(t, "%s refuses it; %s", address_text(of_us->address, address),
+			 advice(gate, of_us, "the cure is", "on that node", text));
 	if (count > 1)
 		text_add(t, "; its log has %u more", count - 1);
 	return count > 0;

@@ -312,6 +312,18 @@ def test_a_meet_from_another_cluster_with_the_same_password_changes_nothing(send
         assert_whole(lab)
 
 
+def test_a_refusal_on_the_bus_advises_no_command_that_a_set_lacks():
+    stranger = ("--replica-set", "", "--cluster-enabled", "yes")
+    with replica_set(count=4, own_options=lambda who: stranger * (who > 3)) as lab:
+        with Connection(lab.address(4), WAIT_S) as client:
+            client.call("CONFIG", "SET", "requirepass", "another")
+            client.call("CLUSTER", "MEET", *lab.address(1))
+        advice = "both need the same password and replica-set line"
+        wait_until(lambda: f"If it is your node, {advice}" in lab.log(1), "1 logs the refusal", WAIT_S)
+        wait_until(lambda: f"it refuses {lab.address(4)[0]}; {advice}" in lab.text(1, "INFO", "risks"), "the risk says so too", WAIT_S)
+        assert "CLUSTER MEET" not in lab.log(1)
+
+
 def test_a_member_sends_no_password_to_a_stranger_at_a_listed_address():
     own = {}
     with replica_set(own_options=lambda who: own.get(who, ())) as lab:
