@@ -52,7 +52,7 @@ enum client_end {
 enum client_cork {
 	CORK_NONE,
 	CORK_TURN,  /* until the end of this turn, which shows whether they have to wait */
-	CORK_WAITS, /* until the stream is safe; no further command of the client is read */
+	CORK_WAITS, /* until the stream is safe; only the rest of its batch is read */
 	CORK_OVER,  /* the wait is over: the next turn goes on with its commands */
 };
 
@@ -79,10 +79,11 @@ struct client {
 	bool is_reset;        /* the connection has ended, so its replies go nowhere */
 	bool has_backlog;     /* it reads on, or has yet to run what it received that way */
 	bool lingers;         /* it has ended, and stays until its output is safe and has left */
-	/* cork_link and the next five fields are used only while cork is not CORK_NONE. */
+	/* cork_link and the next six fields are used only while cork is not CORK_NONE. */
 	TAILQ_ENTRY(client) cork_link;
 	uint32_t cork_position; /* CORK_WAITS: the end of the output that has a fence */
 	bool cork_again;        /* later output needs a fence of its own */
+	bool had_fence;         /* CORK_TURN: its batch goes on */
 	uint16_t
 		fence_number; /* its last fence in the lcore's count; 0: none. It is always valid */
 	uint64_t cork_offset, corked_at_us; /* CORK_WAITS: the offset it waits for; since when */
@@ -97,6 +98,7 @@ struct client {
 	/* These are the position of session.long_argument in argv, and its bytes so far. */
 	uint32_t blob_index;
 	size_t blob_filled;
+	uint64_t first_fence, batch_until_us; /* cork.c "One fence for a batch" */
 	/* The rest is used only while its command is postponed. */
 	TAILQ_ENTRY(client) park_link;
 	uint64_t parked_at_us;

@@ -114,7 +114,7 @@ struct data_lcore {
 	uint64_t stopped_others_at;   /* ticks when its current barrier began */
 	uint64_t barrier_owed_until;  /* ticks until which its clients' barriers wait for jobs */
 	bool yields_barrier;          /* after that, those of another lcore go first */
-	_Atomic bool has_jobs;        /* in its last turn; read by the other data lcores */
+	_Atomic bool has_jobs;        /* as far as is known; read by the other data lcores */
 	uint64_t long_cycles;         /* LONG_TURN_US */
 	uint64_t wire_cycles;         /* rx + tx at the last turn of a snapshot; 0: none */
 	bool config_pending;          /* the last CONFIG SET has not been mailed to control yet */

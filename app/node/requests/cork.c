@@ -11,7 +11,8 @@
  *                                          --not yet: it gets a fence--> CORK_WAITS --safe-->
  *                                          CORK_OVER --next turn--> CORK_NONE
  *
- * A client that has nothing more to do skips CORK_OVER.
+ * A client that has nothing more to do skips CORK_OVER. One whose batch goes on returns from
+ * CORK_WAITS to CORK_TURN.
  *
  * - Rule "Bounded wait for the sender". No reply waits longer than SEND_WAIT_US for a busy lcore or
  *   port to send the stream. After such a timeout replies do not wait for that for UNCORKED_US, nor
@@ -19,6 +20,10 @@
  * - While a client's replies wait, so do its next commands: else they would run ahead of the
  *   sender without a bound. For the same reason a client's turn ends when TURN_BYTES were
  *   written in it: the effects of a whole pipeline would take the sender longer than SEND_WAIT_US.
+ * - Rule "One fence for a batch". But if the quantum has ended a client's turn, its commands go on,
+ *   and it exchanges its fence for a later one. A pipeline would otherwise need a round trip or a
+ *   sync of the file for each quantum. That ends TURN_BYTES or BATCH_US after the first fence, and
+ *   with a handover, in which a later fence may never be committed.
  * - The replica that has been sent most of the stream counts: it wins the election. One that
  *   holds its connection up counts only if all do.
  * - A client has one fence at a time. Output that comes while it waits gets the next one, so a
@@ -35,12 +40,14 @@
 #include "app/db/exec/feed.h"
 #include "app/node/requests/fence.h"
 #include "app/node/requests/queues.h"
+#include "app/node/requests/verdict.h"
 #include "proto/base/compiler.h"
 #include "proto/base/elapsed.h"
 
 #define SEND_WAIT_US 100000
 #define UNCORKED_US  1000000
 #define TURN_BYTES   65536
+#define BATCH_US     5000
 /* The ACK of a request waits so long to travel with a reply that waits for the file. That outlasts
  * aof_defer(), and is well below a peer's retransmission timeout. */
 #define ACK_HOLD_US 2000
@@ -53,6 +60,7 @@ move(struct serve *serve, struct client *client, enum client_cork to)
 {
 	if (client->cork != CORK_NONE)
 		TAILQ_REMOVE(&serve->cork.clients[client->cork], client, cork_link);
+	client->had_fence = client->cork == CORK_WAITS && to == CORK_TURN;
 	client->cork = (uint8_t)to;
 	if (to != CORK_NONE)
 		TAILQ_INSERT_TAIL(&serve->cork.clients[to], client, cork_link);
@@ -119,12 +127,22 @@ reply_waits(const struct serve *serve, const struct call *call)
 	       (may_write(call) || fence_holds_read(serve, call));
 }
 
+static bool
+batch_is_open(const struct serve *serve, const struct client *client)
+{
+	return client->cork_offset - client->first_fence < TURN_BYTES &&
+	       server_now_us(serve->of.server) < client->batch_until_us &&
+	       !repl_writes_paused(serve->of.repl);
+}
+
 /* The cork comes first, because a long script transmits in the middle of its call. */
 void
 cork_execute(struct serve *serve, struct client *client, struct call *call)
 {
 	bool waits = reply_waits(serve, call), first = client->cork == CORK_NONE;
 	uint32_t pushes = serve->cork.pushes_held;
+	if (waits && client->cork == CORK_WAITS && batch_is_open(serve, client))
+		move(serve, client, CORK_TURN);
 	if (waits)
 		hold(serve, client);
 	pubsub_set_plain(serve->of.server, !waits);
@@ -167,11 +185,13 @@ serve_push_writer(struct session *session)
 bool
 cork_ends_turn(struct serve *serve, const struct client *client)
 {
+	if (client->cork == CORK_WAITS)
+		return client->postponed != VERDICT_TURN || !batch_is_open(serve, client);
 	const struct feed *feed = server_feed(serve->of.server);
 	bool ends = client->cork == CORK_TURN &&
 		    feed->appended + feed->len - serve->cork.fed_before_turn >= TURN_BYTES;
 	serve->cork.cut_short |= ends;
-	return ends || client->cork >= CORK_WAITS;
+	return ends || client->cork == CORK_OVER;
 }
 
 /* ---- clients that end ---- */
@@ -345,10 +365,14 @@ fence_turn(struct serve *serve, uint64_t now_us)
 		}
 		if (needs_file)
 			conn_hold_ack(client->conn, now_us + ACK_HOLD_US);
-		count_writer(serve, client);
+		if (!client->had_fence) {
+			count_writer(serve, client);
+			client->first_fence = fence;
+			client->batch_until_us = now_us + BATCH_US;
+		}
+		client->corked_at_us = now_us;
 		client->cork_offset = fence;
 		client->cork_position = conn_position(client->conn);
-		client->corked_at_us = now_us;
 		move(serve, client, CORK_WAITS);
 	}
 	serve->cork.cut_short = false;

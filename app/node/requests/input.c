@@ -54,6 +54,10 @@ set_apart(struct serve *serve, struct client *client, struct call *call,
 		serve_run_group(serve);
 	if (!can_go_on(serve, client))
 		return;
+	if (client->cork == CORK_WAITS && call->route != ROUTE_HERE) {
+		client->postponed = VERDICT_RUN; /* ends the batch, or it would need two fences */
+		return;
+	}
 	serve_take_command(client, command);
 	serve_run_alone(serve, client, call);
 }

@@ -110,6 +110,13 @@ repl_ask_acks(struct repl_lcore *l)
 	node.acks_asked++;
 }
 
+bool
+repl_writes_paused(const struct repl_lcore *l)
+{
+	(void)l;
+	return shared.group.shutting_down;
+}
+
 void
 repl_flush(struct repl_lcore *l)
 {

@@ -1,5 +1,8 @@
 /* tests/unit/app/node/requests/test_fences.c - output that waits until the stream is committed and
  * durable. The test moves the stream's end and the safe offsets by hand. */
+#include <string.h>
+
+#include "app/db/exec/server_internal.h"
 #include "tests/unit/app/node/requests/fake_node.h"
 #include "tests/unit/runner.h"
 
@@ -90,6 +93,94 @@ START_TEST(only_writes_wait_until_the_file_is_written)
 	run();
 	ck_assert_str_eq(peer_read(two), "+OK\r\n");
 	node_close();
+}
+END_TEST
+
+static uint64_t
+long_after_the_start(void)
+{
+	return UINT64_C(100) * QUANTUM_US;
+}
+
+/* The first turn runs two of its five groups, and each further turn one. */
+static void
+begin_batch_before(const char *last)
+{
+	char pipeline[sizeof("SET k v;") * 6 * CALL_GROUP_MAX], *at = pipeline;
+	open_needing(FENCE_DURABLE | FENCE_COMMITTED);
+	struct process_hooks *process = &node.lcores[1].serve.of.server->hooks.process;
+	process->ticks = long_after_the_start;
+	process->ticks_per_us = 1;
+	for (unsigned i = 0; i < 5 * CALL_GROUP_MAX; i++)
+		at = stpcpy(at, "SET k v;");
+	strcpy(at, last);
+	send_commands(one, pipeline);
+	node.stream_end = 100;
+	turn(1);
+}
+
+static size_t
+groups_answered_at(uint64_t offset)
+{
+	make_safe(offset);
+	return strlen(peer_read(one)) / strlen("+OK\r\n") / CALL_GROUP_MAX;
+}
+
+START_TEST(a_batch_waits_once_for_the_fence_of_its_last_turn)
+{
+	begin_batch_before("");
+	node.stream_end = 200;
+	run();
+	node.stream_end = 300;
+	ck_assert_str_eq(ask(one, "GET k"), ""); /* it is no part of the batch */
+	ck_assert_uint_eq(groups_answered_at(199), 0);
+	ck_assert_uint_eq(groups_answered_at(200), 5);
+	make_safe(300);
+	ck_assert_str_eq(peer_read(one), "$1\r\nv\r\n");
+	node_close();
+}
+END_TEST
+
+START_TEST(a_batch_ends_after_many_bytes_or_a_long_time)
+{
+	begin_batch_before("");
+	node.stream_end = 100000;
+	turn(1);
+	node.stream_end = 100001;
+	run();
+	ck_assert_uint_eq(groups_answered_at(100000), 3);
+	close_when_safe();
+
+	begin_batch_before("");
+	node.stream_end = 200;
+	node.now_us += 10 * MS;
+	run();
+	ck_assert_uint_eq(groups_answered_at(100), 2);
+	close_when_safe();
+}
+END_TEST
+
+START_TEST(a_command_that_may_block_waits_for_the_fence_of_the_batch)
+{
+	begin_batch_before("BLPOP l 0");
+	run();
+	ask(two, "RPUSH l a;LLEN l");
+	ck_assert_uint_eq(groups_answered_at(100), 5);
+	ck_assert_str_eq(peer_read(two), ":1\r\n:1\r\n");
+	ck_assert_str_eq(ask(two, "LLEN l"), ":0\r\n");
+	node_close();
+}
+END_TEST
+
+START_TEST(a_batch_keeps_its_fence_in_a_handover)
+{
+	begin_batch_before("");
+	node.stream_end = 200;
+	server_group(node.lcores[1].serve.of.server)->shutting_down = true;
+	run();
+	ck_assert_uint_eq(groups_answered_at(100), 2);
+	server_group(node.lcores[1].serve.of.server)->shutting_down = false;
+	close_when_safe();
 }
 END_TEST
 
@@ -378,6 +469,10 @@ main(void)
 	return RUN_CASES("serve fences", replies_that_depend_on_keys_wait_for_each_need,
 			 other_replies_and_refusals_do_not_wait,
 			 only_writes_wait_until_the_file_is_written,
+			 a_batch_waits_once_for_the_fence_of_its_last_turn,
+			 a_batch_ends_after_many_bytes_or_a_long_time,
+			 a_command_that_may_block_waits_for_the_fence_of_the_batch,
+			 a_batch_keeps_its_fence_in_a_handover,
 			 threads_poll_for_the_file_only_while_few_clients_take_turns,
 			 a_blocked_client_waits_for_the_write_that_served_it,
 			 only_a_plain_publish_reaches_subscribers_at_once,
