@@ -1,8 +1,8 @@
 # The node on a simulated card. It is not optimised as a whole, because the linker cannot wrap a
-# function that has been inlined.
+# function that has been inlined. --against copies this folder into revisions without keeper_dep.
 executable('bench_tail', 'card.c', 'clients.c', 'own_time.c', meson.project_source_root() / 'app/main.c',
   include_directories: root,
-  dependencies: [keeper_dep, bench_dep, jemalloc],
+  dependencies: [get_variable('keeper_dep', loop_dep), bench_dep, jemalloc],
   c_args: dpdk_args + ['-DPOLLIS_VERSION="' + meson.project_version() + '"'],
   link_args: ['-Wl,--wrap=port_start,--wrap=clock_ticks,--wrap=turn_end'],
   build_by_default: false)
