@@ -130,8 +130,8 @@ void turn_mark_call(struct server *server, const struct call *call, uint64_t too
 /* Returns whether commands that are not short have to wait for a later turn (rules
  * "Commands run to the end" and "Held turns"). */
 bool turn_is_full(const struct server *server);
-/* Returns whether so many calls that are not short are likely to spend the share. Further ones would
- * be parsed in vain. */
+/* Returns whether so many calls that are not short are likely to spend the share. Further ones
+ * would be parsed in vain. */
 bool turn_is_filled_by(const struct server *server, unsigned calls);
 bool turn_is_held(const struct server *server);
 void turn_note_long_call(struct server *server);
