@@ -5,7 +5,7 @@ of that page. The page names the processors, and the result files have the commi
 
 --measure first runs the named benchmarks and replaces their result files. They measure the node of
 the last commit's Debian package (scripts/build shipped). That needs root, two idle cores and about
-25 minutes for all of them. An incomplete run leaves the old file in place.
+an hour for all of them. An incomplete run leaves the old file in place.
 """
 import argparse
 import os
@@ -22,8 +22,6 @@ from lab.measure.header import header
 
 ROOT = Path(__file__).resolve().parents[2]
 RESULTS, README, PAGE = "tests/bench/results", "README.md", "app/doc/reference/performance.md"
-HEADLINES = ("get", "pipeline", "neighbours", "failover")
-LINKED = ("large", "localhost", "links", "production", "loopback", "aof", "memory")  # the page links to their files
 PACKAGED = "build: the package"
 COLOURS = ("#0072b2", "#e69f00", "#999999")
 
@@ -36,8 +34,8 @@ class Incomplete(Exception):
 
 
 class Section(NamedTuple):
-    table: Sequence[Row]  # the first row is the header
-    headlines: dict[str, Row] = {}
+    table: Sequence[Row] = ()  # the first row is the header
+    headlines: Sequence[Row] = ()  # for the README
     chart: str = ""  # SVG
 
 
@@ -109,25 +107,20 @@ class Shape(NamedTuple):
 def shapes_of(text: str) -> dict[str, Shape]:
     rows_of(r"^(ok|NOT MET|aim met|aim missed): ", text)
     shapes = {}
-    for row in rows_of(r"^(get|set)-c(\d+)-p(\d+)-(\d+)B(\S*) +(\d.*?) +\d+ %( client)?$", text):
-        command, connections, pipeline, size, variant, columns, client = row.groups()
+    for row in rows_of(r"^(get|set)-c(\d+)-p(\d+)-(\d+)B +(\d.*?) +\d+ %( client)?$", text):
+        command, connections, pipeline, size, columns, client = row.groups()
         numbers = [float(column) for column in columns.split()]
         value = f"{size} B" if int(size) < 1000 else f"{int(size) // 1000} KB"
-        value += variant.replace("-jumbo", ", MTU 9000").replace("-copy", ", no zero-copy").replace("-card", ", as a card")
         rates = [numbers[0], *numbers[1:2 * len(peers(text)):2]]
         shapes[row[0].split()[0]] = Shape(command.upper(), connections, pipeline, value, rates, bool(client))
     return shapes
-
-
-def shape_header(text: str) -> Row:
-    return ["Command", "Connections", "Pipeline", "Value", "Pollis", *peers(text)]
 
 
 def throughput(text: str) -> Section:
     shapes, names = shapes_of(text), peers(text)
     rows_of(r"^get-c64-p1-1024B ", text)
     shown = re.compile(r"(get-c1-p1-64B|-c64-p1-64B|-c64-p16-64B|get-c64-p1-1024B)$")
-    table = [["Command, connections, pipeline", *shape_header(text)[3:]]]
+    table = [["Command, connections, pipeline", "Value", "Pollis", *names]]
     table += [[", ".join(shape.cells()[:3]), *shape.cells()[3:]]
               for name, shape in shapes.items() if shown.search(name)]
 
@@ -138,38 +131,17 @@ def throughput(text: str) -> Section:
     bars: Bars = {f"{shape.command}, pipeline {shape.pipeline}": [r / 1e6 for r in shape.rates]
                   for name, shape in shapes.items() if re.search(r"-c64-p(1|16)-64B", name)}
     title = "Million requests per second: one core, 64 connections, 64-byte values"
-    return Section(table, {
-        "get": headline("GETs per second on a DPDK port: one core, 64 connections", shapes["get-c64-p1-64B"]),
-        "pipeline": headline("The same with pipelines of 16", shapes["get-c64-p16-64B"]),
-    }, bar_chart(title, ["Pollis", *names], bars))
-
-
-def large(text: str) -> Section:
-    rows_of(r"^set-c16-p1-100000B-card ", text)
-    return Section([["Command", *shape_header(text)[3:]],
-                    *([shape.command, *shape.cells()[3:]] for shape in shapes_of(text).values())])
-
-
-def beside_peer(text: str, rates: dict[str, tuple[int, int]]) -> list[Row]:
-    return [["Load", "Pollis", peers(text)[0]],
-            *([load, rounded(ours), f"{rounded(theirs)} ({ours / theirs:.2f}×)"]
-              for load, (ours, theirs) in rates.items())]
+    return Section(table, [
+        headline("GETs per second on a DPDK port: one core, 64 connections", shapes["get-c64-p1-64B"]),
+        headline("The same with pipelines of 16", shapes["get-c64-p16-64B"]),
+    ], bar_chart(title, ["Pollis", *names], bars))
 
 
 def interface(text: str) -> Section:
     rows = rows_of(r"^(\w+) +(\d+)  pollis +(\d+) .*\n.* valkey\S* +(\d+) ", text.replace(",", ""))
-    table = beside_peer(text, {f"{r[1]}, pipeline {r[2]}": (int(r[3]), int(r[4])) for r in rows})
-    _, ours, theirs = table[1]
-    return Section(table, {"interface": ["GETs per second with `--interface`, both on one veth pair",
-                                         ours, f"{peers(text)[0]}: {theirs}"]})
-
-
-def localhost(text: str) -> Section:
-    rows = rows_of(r"^([GS]ET.*?) +(\d+) +(\d+)$", text)
-    table = beside_peer(text, {r[1]: (int(r[2]), int(r[3])) for r in rows})
-    _, ours, theirs = table[2]
-    return Section(table, {"localhost": ["GETs per second at 127.0.0.1, with `valkey-benchmark`",
-                                         ours, f"{peers(text)[0]}: {theirs}"]})
+    return Section([["Load", "Pollis", peers(text)[0]],
+                    *([f"{r[1]}, pipeline {r[2]}", rounded(int(r[3])),
+                       f"{rounded(int(r[4]))} ({int(r[3]) / int(r[4]):.2f}×)"] for r in rows)])
 
 
 def latency(text: str) -> Section:
@@ -190,26 +162,18 @@ def neighbours(text: str) -> Section:
     other = rows_of(r"ratios to (\S+)$", text)[0][1]
     return Section([["Beside the GETs", "Pollis", {"8b6c63b5": "Pollis 0.4.0"}.get(other, other)],
                     *([title, *cells(name)] for name, title in NEIGHBOURS.items())],
-                   {"neighbours": ["p99 of a GET inside the node: alone; beside a full sync",
-                                   "; ".join(f"{cells(name)[0].split()[-1]} µs" for name in ("nothing", "full-sync")), ""]})
+                   [["p99 of a GET inside the node: alone; beside a full sync",
+                     "; ".join(f"{cells(name)[0].split()[-1]} µs" for name in ("nothing", "full-sync")), ""]])
 
 
-def links(text: str) -> Section:
-    table = [["Link", "Beside the GETs", "Pollis", "Valkey 9.1"]]
-    for link in rows_of(r"^(\S+) +\|(.*)\nin us.*\n((?:\S+ +\|.*\n)+)", text):
-        for line in link[3].splitlines():
-            name, *servers = (cell.split() for cell in line.split("|"))
-            table.append([link[1], NEIGHBOURS[name[0]], " / ".join(servers[0][:2]),
-                          " / ".join(servers[-1][:2]) if "Valkey" in link[2] else ""])
-    return Section(table)
-
-
-def loopback(text: str) -> Section:
-    rows = {mix: rows_of(rf"(?s)^{mix} .*?^Pollis: (\d+) .*?^Valkey: (\d+) ", text)[0] for mix in ("reads", "writes")}
-    table = beside_peer(text, {mix.capitalize(): (int(r[1]), int(r[2])) for mix, r in rows.items()})
-    _, ours, theirs = table[1]
-    return Section(table, {"loopback": ["Requests per second with those settings and 75 % reads, both on loopback",
-                                        ours, f"{peers(text)[0]}: {theirs}"]})
+def families(text: str) -> Section:
+    rows_of(r"^held out: ", text)
+    found = rows_of(r"^(.*): (\d+) shapes, mean (\S+), from (\S+) to (\S+)$", text)
+    rows = {row[1]: [row[1][0].upper() + row[1][1:], row[2], row[3], f"{row[4]} to {row[5]}"] for row in found}
+    _, count, mean, span = rows["scripts"]
+    return Section([["Family", "Cases", "Mean", "Range"], *rows.values()],
+                   [[f"Speed of {count} Lua scripts, such as job queues and rate limiters",
+                     f"{mean}× ({span})", f"1×: the faster of {' and '.join(peers(text))}"]])
 
 
 def lcores(text: str) -> Section:
@@ -218,34 +182,8 @@ def lcores(text: str) -> Section:
                 for row in rows_of(r"^(\S.*?) +(\d+) +([\d.]+) +[\d.]+ +(?:yes|NO) ", text)}
     loads = ("uniform GET", "uniform SET", "Zipf, 10 % SET", "EXEC of two slots", "one key, SET",
              "SET of new keys, eviction")
-    plain, pipelined = (float(speedups["uniform GET", depth]) for depth in ("1", "16"))
     return Section([["Load", "No pipelining", "Pipeline 16"],
-                    *([load, speedups[load, "1"], speedups[load, "16"]] for load in loads)],
-                   {"lcores": ["GET speedup from a second core (modelled)",
-                               f"{plain:.1f}×; pipelined {pipelined:.1f}×", ""]})
-
-
-def production(text: str) -> Section:
-    def rows(name: str) -> list[re.Match[str]]:
-        table = rows_of(rf"^{name} +Pollis ns.*\n((?:.*\d\n)+)(ok|NOT MET): ", text)[0][1]
-        return rows_of(r"^(.*?) +(\d+) +(\d+) +([\d.]+)$", table)
-
-    def cells(row: re.Match[str]) -> Row:
-        return [rounded(int(row[2])), f"{rounded(int(row[3]))} ({row[4]}×)"]
-
-    def headline(what: str, row: re.Match[str]) -> Row:
-        ours, theirs = cells(row)
-        return [what, f"{ours} ns", f"{peer}: {theirs.replace(' ', ' ns ')}"]
-
-    peer, reads = peers(text)[0], rows("reads")
-    table: list[Row] = [[f"Setting; ns of {field('counted', text)}", "Reads: Pollis", peer, "Writes: Pollis", peer]]
-    table += [[f"bare {row[1].replace(', 64 connections', '')}", *cells(row), "", ""]
-              for row in rows("bare")[:2]]
-    table += [[read[1], *cells(read), *cells(write)] for read, write in zip(reads, rows("writes"))]
-    return Section(table, {
-        "production": headline(f"Time of {field('counted', text)} per request on a DPDK port: 75 % reads, with cluster "
-                               "mode, ACL, eviction, a replica, an append-only file and TLS", reads[-1]),
-        "writes": headline("The same with 98 % writes", rows("writes")[-1])})
+                    *([load, speedups[load, "1"], speedups[load, "16"]] for load in loads)])
 
 
 def lossless(text: str) -> Section:
@@ -270,16 +208,6 @@ def job_rate(text: str) -> Section:
                       for policy in ("always", "everysec"))])
 
 
-def memory(text: str) -> Section:
-    rows_of(r"^worst: ", text)
-    rows = rows_of(r"^(\d+) keys: pollis ([\d.]+) bytes per key +\w+-server ([\d.]+)", text)
-    table = [[f"{int(r[1]):,}", f"{float(r[2]):.0f}", f"{float(r[3]):.0f}"] for r in rows]
-    peer, (_, *sizes) = peers(text)[0], zip(*table)
-    ours, theirs = (f"{min(column, key=int)} to {max(column, key=int)}" for column in sizes)
-    return Section(list(zip(["Keys", "Pollis", peer], *table)), {
-        "memory": ["Bytes per key (16-byte key, 64-byte value)", ours, f"{peer}: {theirs}"]})
-
-
 def failover(text: str) -> Section:
     peer = peers(text)[0]
     faults = {"valkey": f"`kill -9`, {peer}", "kill": "`kill -9`, Pollis",
@@ -293,8 +221,24 @@ def failover(text: str) -> Section:
         row = rows_of(rf"^{name} +(\S+) +(\S+)(?: +\S+){{4}} +(\S+)", text)[0]
         table.append([f"gap of {name}", row[1], row[2]])
     ours, theirs = (f"{float(rows[name][1]):.0f} ms" for name in ("kill", "valkey"))
-    return Section(table, {"failover": ["Median failover time after `kill -9`", ours,
-                                        f"{peer} with a node timeout of 500 ms: {theirs}"]})
+    return Section(table, [["Median failover time after `kill -9`", ours,
+                            f"{peer} with a node timeout of 500 ms: {theirs}"]])
+
+
+def sentinel(text: str) -> Section:
+    def cell(library: str, fault: str, way: str, column: int) -> str:
+        gaps = (rows_of(rf"^{fault}, {way}, timeouts: {timeouts}\n(?:.+\n)*?{library} +(.*)", text)[0][1].split()[column]
+                for timeouts in ("default", "connect" if fault == "kill" else "both"))
+        return " / ".join("–" if ms == "hangs" else f"{int(ms) / 1000:.2f}" for ms in gaps)
+
+    rows_of(r"^(ok|NOT MET): ", text)
+    kernel, taps, haproxy = "kernel, by sentinel", "taps, by sentinel", "taps, by haproxy"
+    columns = {"`kill -9`: kernel sockets": ("kill", kernel, 0), "taps": ("kill", taps, 0),
+               "taps, HAProxy": ("kill", haproxy, 0), "Valkey 9.1": ("kill", taps, 3),
+               "Frozen host: taps": ("frozen", taps, 0), "with HAProxy": ("frozen", haproxy, 0), "Valkey": ("frozen", taps, 3)}
+    return Section([["Gap in s", *columns],
+                    *([library, *(cell(library, *column) for column in columns.values())]
+                      for library in ("redis-py", "ioredis", "node-redis", "go-redis", "redis-rb", "redis-client"))])
 
 
 def incident(text: str) -> Section:
@@ -317,14 +261,12 @@ def incident(text: str) -> Section:
                                           names, bars))
 
 
-def aof(text: str) -> Section:
-    rows_of(r"^(ok|NOT MET): always", text)
-    table = [["`appendfsync`", "1 connection", "64 connections", "With pipelines of 16"]]
-    for policy in ("off", "reply-first", "everysec", "always"):
-        rows = rows_of(rf"^{policy} +set-c\d+-p\d+-\S+ +(\d+) +(\d+) ", text)
-        table.append([policy.replace("off", "no file"),
-                      *(f"{rounded(int(r[1]))} ({int(r[1]) / int(r[2]):.1f}×)" for r in rows)])
-    return Section(table)
+def linked(last_line: str) -> Callable[[str], Section]:
+    """The page only links to such a file, which is complete if it has this line."""
+    def read(text: str) -> Section:
+        rows_of(last_line, text)
+        return Section()
+    return read
 
 
 class Benchmark(NamedTuple):
@@ -336,20 +278,29 @@ class Benchmark(NamedTuple):
 BENCHMARKS = {
     "throughput": Benchmark("main.txt", throughput, "scripts/bench --seconds 0.5 --only "
                             "get-c1-p1-64B,et-c64-p1-64B,et-c64-p16-64B,get-c64-p1-1024B"),
-    "large": Benchmark("large.txt", large, "scripts/bench --seconds 0.5 --only 100000B$,100000B-card"),
-    "latency": Benchmark("latency.txt", latency, "scripts/bench fixed-rates"),
     "interface": Benchmark("interface.txt", interface, "scripts/bench interface --seconds 1 --rounds 3"),
-    "localhost": Benchmark("localhost.txt", localhost, "scripts/bench interface --untuned --rounds 15"),
-    "production": Benchmark("production.txt", production, "scripts/bench production"),
-    "loopback": Benchmark("loopback.txt", loopback, "scripts/bench production --loopback --deployed --keys 1000000"),
+    "latency": Benchmark("latency.txt", latency, "scripts/bench fixed-rates"),
+    "neighbours": Benchmark("neighbours.txt", neighbours, f"scripts/bench latency --against 8b6c63b5 {' '.join(NEIGHBOURS)}"),
+    "families": Benchmark("families.txt", families,
+                          'scripts/bench shapes --group "all families" --group "held out" --median --passes 3'),
     "lcores": Benchmark("lcores.txt", lcores, "scripts/bench lcores"),
-    "memory": Benchmark("memory.txt", memory, "scripts/bench memory --stock valkey-9.1"),
     "lossless": Benchmark("lossless.txt", lossless, "scripts/bench lossless"),
-    "neighbours": Benchmark("neighbours.txt", neighbours, "scripts/bench latency --against 8b6c63b5"),
-    "links": Benchmark("links.txt", links, "scripts/bench latency --links vhost tap tap-2-lcores veth"),
-    "aof": Benchmark("aof.txt", aof, "scripts/bench --only aof"),
+    "job-rate": Benchmark("job-rate.txt", job_rate, "scripts/bench job-rate"),
     "failover": Benchmark("quick-failover.txt", failover, "scripts/bench quick-failover"),
+    "sentinel": Benchmark("sentinel.txt", sentinel, "scripts/bench sentinel --brief --rounds 3"),
     "incident": Benchmark("incident.txt", incident, "scripts/bench incident --servers pollis valkey-9.1 --data strings"),
+    "large": Benchmark("large.txt", linked(r"^set-c16-p1-100000B-card "),
+                       "scripts/bench --seconds 0.5 --only 100000B$,100000B-card"),
+    "localhost": Benchmark("localhost.txt", linked(r"^GET of 100 KB"), "scripts/bench interface --untuned --rounds 15"),
+    "links": Benchmark("links.txt", linked(r"(?s)^veth .*^migration-source "), "scripts/bench latency --rounds 3 --links vhost veth"),
+    "production": Benchmark("production.txt", linked(r"(?s)^writes .*^Valkey: "), "scripts/bench production"),
+    "loopback": Benchmark("loopback.txt", linked(r"(?s)^writes .*^Valkey: "),
+                          "scripts/bench production --loopback --deployed --keys 1000000"),
+    "aof": Benchmark("aof.txt", linked(r"^(ok|NOT MET): always"), "scripts/bench --only aof"),
+    "memory": Benchmark("memory.txt", linked(r"^worst: "), "scripts/bench memory --stock valkey-9.1"),
+    "lost-host": Benchmark("lost-host.txt", linked(r"^(ok|NOT MET): "),
+                           "scripts/bench lost-host --rounds 3 --only valkey pauses etcd clients"),
+    "failures": Benchmark("failures.txt", linked(r"^(ok|NOT MET): "), "scripts/bench failures"),
 }
 
 
@@ -392,7 +343,7 @@ def replace_block(page: str, name: str, body: str) -> str:
 def documents() -> dict[str, str]:
     """Returns the contents of each generated file, by its path."""
     files = {path: (ROOT / path).read_text() for path in (README, PAGE)}
-    headlines: dict[str, Row] = {}
+    headlines: list[Row] = [["Measurement", "Pollis", "Other servers"]]
     processors: set[str] = set()
     for name, benchmark in BENCHMARKS.items():
         text = (ROOT / RESULTS / benchmark.file).read_text()
@@ -400,17 +351,15 @@ def documents() -> dict[str, str]:
             section = benchmark.read(text)
         except (Incomplete, KeyError) as error:
             sys.exit(f"figures: cannot read {RESULTS}/{benchmark.file}: {error}")
-        parts = [markdown(section.table)]
+        chart = ""
         if section.chart:
             files[f"{Path(PAGE).parent}/{name}.svg"] = section.chart
-            parts.insert(0, f"![Bar chart of the table below]({name}.svg)")
-        if name not in LINKED:
-            files[PAGE] = replace_block(files[PAGE], name, "\n\n".join(parts))
-        processors.add(field("machine", text).split(",")[0])
-        headlines |= section.headlines
-    table = [["Measurement", "Pollis", "Other servers"],
-             *(headlines[key] for key in HEADLINES if key in headlines)]
-    files[README] = replace_block(files[README], "headlines", markdown(table))
+            chart = f"![Bar chart of the table below]({name}.svg)\n\n"
+        if section.table:
+            files[PAGE] = replace_block(files[PAGE], name, chart + markdown(section.table))
+            processors.add(field("machine", text).split(",")[0])
+        headlines += section.headlines
+    files[README] = replace_block(files[README], "headlines", markdown(headlines))
     files[PAGE] = replace_block(files[PAGE], "run", runs(processors))
     return files
 
