@@ -48,6 +48,10 @@ APPLICATION = """SET app:s{k} {v}; GET app:s{k}; SET tmp:{n}{k} {v} EX 1; SETEX 
     ZADD app:z{k} {n} m{n}; ZINCRBY app:z{k} 1.5 m7; ZSCORE app:z{k} m{n}; ZRANGE app:z{k} 0 9 WITHSCORES
     XADD app:x{k} MAXLEN ~ 200 * event {v}; XRANGE app:x{k} - + COUNT 3; PUBLISH news {v}
     EVAL return(redis.call('incr',KEYS[1])) 1 app:e{k}""".replace("\n", ";")
+# The compiler optimises a branch that never runs for size. These are the other operators and
+# directions of loops that the shapes use.
+VARIANTS = """BITOP AND out a b; BITOP XOR out a b; BITOP NOT out a
+    LPUSH list first; LREM list -1 first""".replace("\n", ";")
 
 
 class Failure(Exception):
@@ -187,6 +191,10 @@ class Training:
         with self.first_node("families", "") as node:
             for shape in itertools.chain(*FAMILIES.values()):
                 node.run_shape(shape)
+            node.call("FLUSHALL; SETRANGE a 100000 x; SETRANGE b 100000 y; RPUSH list "
+                      + " ".join(secrets.token_hex(10) for _ in range(1000)))
+            for _ in range(200):
+                node.call(VARIANTS)
 
     def two_lcores(self) -> None:
         with self.first_node("lcores", "", lcores=2):
