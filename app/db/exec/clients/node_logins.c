@@ -94,7 +94,8 @@ node_logins_may_fail_over(const struct node_logins *logins, struct span name, st
 			  bool is_protected)
 {
 	const struct acl_user *first = acl_users_find(logins->users, ACL_DEFAULT_USER);
-	const struct acl_user *user = name.len > 0 ? acl_users_find(logins->users, name) : first;
+	const struct acl_user *user =
+		acl_users_find(logins->users, name.len > 0 ? name : ACL_DEFAULT_USER);
 	if (user == NULL)
 		user = &acl_nobody; /* so that timing does not tell whether it exists */
 	bool is_accepted = name.len > 0 ? acl_user_accepts(user, password) : user->nopass;
