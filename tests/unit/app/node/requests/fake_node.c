@@ -8,6 +8,7 @@
 #include "app/data/repl/repl_aof.h"
 #include "app/db/cmd/commands.h"
 #include "app/db/exec/handler.h"
+#include "app/db/exec/server_internal.h"
 #include "app/sys/threads/resolver.h"
 #include "proto/base/number.h"
 #include "tests/unit/app/db/exec/default_hooks.h"
@@ -465,4 +466,18 @@ clients_ended(enum client_end reason)
 	for (unsigned i = 1; i <= shared.group.count; i++)
 		sum += counter_read(&node.lcores[i].serve.counters.ended[reason]);
 	return sum;
+}
+
+static uint64_t
+long_after_the_start(void)
+{
+	return UINT64_C(100) * QUANTUM_US;
+}
+
+void
+let_groups_spend_turns(unsigned lcore)
+{
+	struct process_hooks *process = &node.lcores[lcore].serve.of.server->hooks.process;
+	process->ticks = long_after_the_start;
+	process->ticks_per_us = 1;
 }

@@ -70,3 +70,5 @@ uint64_t clients_ended(enum client_end reason);
 /* The lcore begins a long command on the key, and ends it. */
 void hold_slot(unsigned lcore, const char *key);
 void release_slots(unsigned lcore);
+/* From now on, one group of commands spends the share of that lcore's turn. */
+void let_groups_spend_turns(unsigned lcore);

@@ -2,7 +2,6 @@
  * durable. The test moves the stream's end and the safe offsets by hand. */
 #include <string.h>
 
-#include "app/db/exec/server_internal.h"
 #include "tests/unit/app/node/requests/fake_node.h"
 #include "tests/unit/runner.h"
 
@@ -96,21 +95,13 @@ START_TEST(only_writes_wait_until_the_file_is_written)
 }
 END_TEST
 
-static uint64_t
-long_after_the_start(void)
-{
-	return UINT64_C(100) * QUANTUM_US;
-}
-
 /* The first turn runs two of its five groups, and each further turn one. */
 static void
 begin_batch_before(const char *last)
 {
 	char pipeline[sizeof("SET k v;") * 6 * CALL_GROUP_MAX], *at = pipeline;
 	open_needing(FENCE_DURABLE | FENCE_COMMITTED);
-	struct process_hooks *process = &node.lcores[1].serve.of.server->hooks.process;
-	process->ticks = long_after_the_start;
-	process->ticks_per_us = 1;
+	let_groups_spend_turns(1);
 	for (unsigned i = 0; i < 5 * CALL_GROUP_MAX; i++)
 		at = stpcpy(at, "SET k v;");
 	strcpy(at, last);

@@ -30,20 +30,12 @@ START_TEST(a_request_passes_a_long_pipeline_which_still_ends_after_its_fin)
 }
 END_TEST
 
-static uint64_t
-long_after_the_start(void)
-{
-	return UINT64_C(100) * QUANTUM_US;
-}
-
 START_TEST(a_parked_client_runs_one_group_if_that_spends_the_share)
 {
 	char pipeline[sizeof("GET k;") * 4 * CALL_GROUP_MAX];
 	node_open(1);
 	struct conn *busy = connect_to(1);
-	struct process_hooks *process = &node.lcores[1].serve.of.server->hooks.process;
-	process->ticks = long_after_the_start;
-	process->ticks_per_us = 1;
+	let_groups_spend_turns(1);
 	for (char *at = pipeline; at < pipeline + strlen("GET k;") * 4 * CALL_GROUP_MAX;)
 		at = stpcpy(at, "GET k;");
 	send_commands(busy, pipeline);
