@@ -129,6 +129,8 @@ fill_head(const struct cluster *c, struct bus_head *head, enum bus_type type,
 		head->message_flags |= BUS_STANDS;
 	if (replica && c->failback.state != FAILBACK_WAITING)
 		head->message_flags |= BUS_FAILBACK;
+	if (type == BUS_MEET && c->config.is_replica_set)
+		head->message_flags |= BUS_REPLICA_SET;
 	if (manual_is_paused(c))
 		head->message_flags |= BUS_PAUSED;
 	if (c->facts->loading)

@@ -319,13 +319,11 @@ static bool
 is_of_other_cluster(const struct cluster *c, const struct bus_msg *meet)
 {
 	const struct bus_ping *ping = &meet->ping;
-	if (!slots_are_none(&meet->head.slots))
-		return (ping->extensions & BUS_EXT_SHARD_ID) == 0 ||
-		       !node_id_equal(&ping->shard_id, &c->nodes[0].shard_id);
-	for (unsigned i = 0; i < ping->gossip_count; i++)
-		if (view_find(c, &ping->gossip[i].id) != NODE_NONE)
-			return false;
-	return ping->gossip_count > 0;
+	if ((meet->head.message_flags & BUS_REPLICA_SET) == 0)
+		return true;
+	return !slots_are_none(&meet->head.slots) &&
+	       ((ping->extensions & BUS_EXT_SHARD_ID) == 0 ||
+		!node_id_equal(&ping->shard_id, &c->nodes[0].shard_id));
 }
 
 /*

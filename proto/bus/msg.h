@@ -116,6 +116,7 @@ enum bus_message_flag {
 	BUS_SYNC_REPLICATION = 64,
 	BUS_DATA_TOO_OLD = 128,
 	/* These are in the second byte. */
+	BUS_REPLICA_SET = 0x0100,   /* in a MEET: the sender has the directive replica-set */
 	BUS_NO_OPEN_SLOTS = 0x0200, /* see cluster/slots/stale_marks.h */
 
 	BUS_CLAIMING = 0x0400,   /* the sender has a claim under way (cluster/slots/grant_note.h) */

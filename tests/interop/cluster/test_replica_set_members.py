@@ -293,13 +293,13 @@ def test_a_stranger_waits_until_the_set_lists_it_as_another_machine():
         assert known_nodes(lab, lab.primary(1, 2, 4)) == 3
 
 
-@pytest.mark.parametrize("sender", [4, 5])
+@pytest.mark.parametrize("sender", [4, 5, 6])
 def test_a_meet_from_another_cluster_with_the_same_password_changes_nothing(sender):
-    """Node 4 has all slots and a high epoch. Node 5 has none, and would introduce it."""
+    """Node 4 has all slots and a high epoch. Node 5 has none, and would introduce it. Node 6 knows nobody yet."""
     def refused_frames():
         return int(fields(ask(lab, primary, "INFO", "everything"))["cluster_refused_unknown_sender"])
 
-    with ReplicaSet(count=5, own_options=lambda who: ("--replica-set", "", "--cluster-enabled", "yes") * (who > 3)) as lab:
+    with ReplicaSet(count=6, own_options=lambda who: ("--replica-set", "", "--cluster-enabled", "yes") * (who > 3)) as lab:
         lab.ask(4, "CLUSTER", "SET-CONFIG-EPOCH", 100)
         lab.ask(4, "CLUSTER", "ADDSLOTSRANGE", 0, 16383)
         lab.meet(4, 5)

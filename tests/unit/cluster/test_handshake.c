@@ -227,17 +227,22 @@ START_TEST(a_set_meets_a_new_node_but_no_other_cluster)
 {
 	struct node_fixture *h = node_fixture_new();
 	h->c->config.is_replica_set = true;
-	memset(&stranger(h, BUS_MEET, 'x')->slots, 0xff, sizeof(h->msg.head.slots));
+	struct bus_head *of_another_set = stranger(h, BUS_MEET, 'x');
+	of_another_set->message_flags = BUS_REPLICA_SET;
+	memset(&of_another_set->slots, 0xff, sizeof(of_another_set->slots));
 	node_fixture_receive(h, 999);
 	ck_assert_int_eq(node_fixture_refused(h), MESSAGE_UNKNOWN_SENDER);
-	stranger(h, BUS_MEET, 'x');
-	h->gossip[0] = (struct bus_gossip){
-		.id = node_fixture_id('y'), .ip = "10.0.2.3", .port = 1, .cport = 2};
-	h->msg.ping.gossip_count = 1;
-	node_fixture_receive(h, 999);
-	ck_assert_int_eq(node_fixture_refused(h), MESSAGE_UNKNOWN_SENDER);
-	ck_assert_uint_eq(h->c->node_count, 1);
-	stranger(h, BUS_MEET, 'x');
+	/* Gossip is a sample, so a node of a cluster may name nobody. */
+	for (uint16_t named = 0; named <= 1; named++) {
+		stranger(h, BUS_MEET, 'x');
+		h->gossip[0] = (struct bus_gossip){
+			.id = node_fixture_id('y'), .ip = "10.0.2.3", .port = 1, .cport = 2};
+		h->msg.ping.gossip_count = named;
+		node_fixture_receive(h, 999);
+		ck_assert_int_eq(node_fixture_refused(h), MESSAGE_UNKNOWN_SENDER);
+		ck_assert_uint_eq(h->c->node_count, 1);
+	}
+	stranger(h, BUS_MEET, 'x')->message_flags = BUS_REPLICA_SET;
 	node_fixture_receive(h, 999);
 	ck_assert_uint_eq(h->c->node_count, 2);
 	node_fixture_free(h);
