@@ -123,9 +123,10 @@ class StockSentinels(WithSentinels):
 
     members = ("r1", "r2", "r3")
 
-    def __init__(self, *options: str, version: str = STOCK) -> None:
+    def __init__(self, *options: str, version: str = STOCK, down_after_ms: int = DOWN_AFTER_MS) -> None:
         super().__init__(0, 3, network=Wires, version=version)
         self.options = ["--requirepass", PASSWORD, "--masterauth", PASSWORD, *options]
+        self.down_after_ms = down_after_ms
         self.watchers: dict[Who, process.Process] = {}
 
     def __enter__(self) -> Self:
@@ -160,7 +161,7 @@ class StockSentinels(WithSentinels):
         config.write_text(f"bind {ip}\nport {port}\ndir {self.folder}\n"
                           f"sentinel monitor {NAME} {primary_ip} {primary_port} 2\n"
                           f"sentinel auth-pass {NAME} {PASSWORD}\n"
-                          f"sentinel down-after-milliseconds {NAME} {DOWN_AFTER_MS}\n"
+                          f"sentinel down-after-milliseconds {NAME} {self.down_after_ms}\n"
                           f"sentinel failover-timeout {NAME} 5000\n", encoding="ascii")
         argv = ["ip", "netns", "exec", self.network.namespace(who).name, self.versions[str(who)].server, str(config), "--sentinel"]
         self.watchers[who] = process.start_server(argv, self.path(who, "sentinel.log"), self.environment)

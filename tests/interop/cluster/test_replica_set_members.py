@@ -33,7 +33,9 @@ def ask(lab, who, *words):
 def fill(lab):
     """Returns the roles."""
     roles = lab.settle()
-    lab.ask(roles[0], "MSET", *(word for pair in KEYS.items() for word in pair))
+    with Connection(lab.address(roles[0]), WAIT_S) as client:
+        client.call("MSET", *(word for pair in KEYS.items() for word in pair))
+        client.call("WAIT", 2, 0)
     return roles
 
 
@@ -299,16 +301,20 @@ def test_a_meet_from_another_cluster_with_the_same_password_changes_nothing(send
     def refused_frames():
         return int(fields(ask(lab, primary, "INFO", "everything"))["cluster_refused_unknown_sender"])
 
+    def knows_its_members():
+        return [known_nodes(lab, who) for who in (1, 2, 3)] == [3] * 3
+
     with ReplicaSet(count=6, own_options=lambda who: ("--replica-set", "", "--cluster-enabled", "yes") * (who > 3)) as lab:
         lab.ask(4, "CLUSTER", "SET-CONFIG-EPOCH", 100)
         lab.ask(4, "CLUSTER", "ADDSLOTSRANGE", 0, 16383)
         lab.meet(4, 5)
         lab.found()
         primary = fill(lab)[0]
+        wait_until(knows_its_members, "the replicas have heard of each other", WAIT_S)
         before = refused_frames()
         lab.ask(sender, "CLUSTER", "MEET", *lab.address(primary))
         wait_until(lambda: refused_frames() > before, "the MEET has arrived", WAIT_S)
-        stays(lambda: [known_nodes(lab, who) for who in (1, 2, 3)] == [3] * 3, "the set knows only its members", 1)
+        stays(knows_its_members, "the set knows only its members", 1)
         assert_whole(lab)
 
 

@@ -112,7 +112,7 @@ def check_row(command, ours, stocks):
 
 
 def test_replies_and_events_have_the_shapes_of_valkeys():
-    with StockSentinels() as lab:
+    with StockSentinels(down_after_ms=30000) as lab:  # a false s_down would change the flags
         stocks, stock_events = conversation(lab)
     with SentinelSet() as lab:
         replies, events = conversation(lab)
