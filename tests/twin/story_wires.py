@@ -43,7 +43,8 @@ def a_primary_in_the_minority_stops_taking_writes(x, a, _b, _c):
     same_data(x, a)
     x.cut()
     x.write(10, "lost")
-    wait_until(lambda: x.says("SET", x.key("late"), 1).startswith("CLUSTERDOWN"), "X refuses writes", 6)
+    # Pollis holds the last reply before its fence, and then closes that connection.
+    wait_until(lambda: str(x.says("SET", x.key("late"), 1)).startswith("CLUSTERDOWN"), "X refuses writes", 6)
     wait_until(a.leads, "A leads")
     written.update(a.write(10, "kept"))
     x.restore()
