@@ -147,8 +147,9 @@ def test_a_burst_waits_for_a_stopped_redis_and_delays_no_other_node():
 
 
 @pytest.mark.long
+@pytest.mark.alone
 @pytest.mark.shapes("three")
-@pytest.mark.parametrize("transport", [pytest.param("tap", marks=pytest.mark.alone), "kernel"])
+@pytest.mark.parametrize("transport", ["tap", "kernel"])
 def test_a_million_pipelined_messages_reach_each_stock_server(transport):
     with cluster(transport, 1, 3, ("--cluster-node-timeout", "15000"), version=STOCK) as lab:
         lab.meet()
