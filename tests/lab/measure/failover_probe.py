@@ -151,6 +151,8 @@ class Retrier(Punctual):
             self.accepted.set()
         except Refusal:
             self.refused_s = time.monotonic()
+        except Down:  # in a replica set, the loser closes its clients when it follows the winner
+            self.stopping = True
         if self.accepted.is_set():
             self.stopping = True
 
