@@ -2,15 +2,18 @@ project('pollis', 'c',
   version: '0.5.0',
   license: 'BSD-3-Clause',
   meson_version: '>=1.0.0',
-  default_options: ['c_std=gnu11', 'warning_level=2', 'buildtype=debugoptimized', 'b_ndebug=false'])
+  # gnu2x is meson 1.0's name for C23.
+  default_options: ['c_std=gnu2x', 'warning_level=2', 'buildtype=debugoptimized', 'b_ndebug=false'])
 
 cc = meson.get_compiler('c')
+if not cc.version().version_compare(cc.get_id() == 'clang' ? '>=22' : '>=16')
+  error('Pollis needs GCC 16 or clang 22, but the C compiler is @0@ @1@. Name another one in CC.'.format(cc.get_id(), cc.version()))
+endif
 debug_assertions = get_option('debug_assertions') or get_option('b_sanitize') != 'none'
 
 add_project_arguments(cc.get_supported_arguments([
   '-Wconversion', '-Wno-sign-conversion', '-Wshadow', '-Wvla', '-Wstrict-prototypes', '-Wmissing-prototypes',
   '-Wcast-align', '-Wswitch-enum', '-Wno-missing-field-initializers', '-fno-strict-aliasing',
-  '-Werror=implicit-function-declaration', '-Werror=int-conversion', '-Werror=incompatible-pointer-types',
   '-D_GNU_SOURCE',
 ]), language: 'c')
 if cc.get_id() == 'clang'

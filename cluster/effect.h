@@ -7,7 +7,6 @@
  * them before that, even those that have to wait for a save.
  */
 #pragma once
-#include <stdbool.h>
 #include <stdint.h>
 
 #include "proto/bus/module.h"

@@ -1,7 +1,5 @@
 /* app/bench/certificates.h - the files of --tls, for both load generators. */
 #pragma once
-#include <stdbool.h>
-
 #include "app/bench/options.h"
 #include "app/net/tls/context.h"
 

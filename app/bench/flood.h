@@ -10,7 +10,6 @@
  * SYN is a copy of a prepared one with another source and sequence number.
  */
 #pragma once
-#include <stdbool.h>
 #include <stdint.h>
 
 #include "app/bench/options.h"

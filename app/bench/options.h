@@ -1,6 +1,5 @@
 /* app/bench/options.h - the options of a run. For start-up only. */
 #pragma once
-#include <stdbool.h>
 #include <stdint.h>
 
 #include "proto/resp/reply.h"

@@ -10,7 +10,6 @@
  * Line ends and tabs are part of a word, so that a script can be one.
  */
 #pragma once
-#include <stdbool.h>
 #include <stddef.h>
 #include <stdint.h>
 

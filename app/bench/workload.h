@@ -8,7 +8,6 @@
  * workload_init().
  */
 #pragma once
-#include <stdbool.h>
 #include <stddef.h>
 #include <stdint.h>
 

@@ -5,7 +5,6 @@
  * No frame is kept. It is made from the durable state when it can be sent.
  */
 #pragma once
-#include <stdbool.h>
 #include <stdint.h>
 
 struct cluster;

@@ -4,7 +4,6 @@
  * follows the fields, and its test fails until it reaches the handler.
  */
 #pragma once
-#include <stdbool.h>
 #include <stdint.h>
 
 #include "cluster/core/step.h"

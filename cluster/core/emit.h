@@ -16,7 +16,6 @@
  *   on too (detector.h).
  */
 #pragma once
-#include <stdbool.h>
 #include <stdint.h>
 
 #include "cluster/effect.h"
@@ -25,8 +24,6 @@ struct cluster;
 struct voter_set;
 
 enum emit_state { EMIT_DURABLE, EMIT_LIVE };
-
-#define EMIT_MUST_USE __attribute__((warn_unused_result))
 
 /* What a heartbeat carries after its gossip. That depends on what its receiver can read. */
 enum emit_form { EMIT_BARE, EMIT_HOSTNAME, EMIT_EXTENDED, EMIT_ZONED, EMIT_FORM_COUNT };
@@ -61,38 +58,38 @@ bool emit_has_room(const struct cluster *c, const struct effects *out, unsigned 
 /* emit_ping() sends on the node's outbound link: a MEET if the node still needs one, and with less
  * gossip if brief. The _on forms send on the given link, whose node may be NODE_NONE. All return
  * false if nothing was sent. */
-EMIT_MUST_USE bool emit_ping(struct cluster *c, struct effects *out, uint32_t node, bool brief);
-EMIT_MUST_USE bool emit_ping_on(struct cluster *c, struct effects *out, uint32_t node,
+[[nodiscard]] bool emit_ping(struct cluster *c, struct effects *out, uint32_t node, bool brief);
+[[nodiscard]] bool emit_ping_on(struct cluster *c, struct effects *out, uint32_t node,
 				bus_link link);
-EMIT_MUST_USE bool emit_pong_on(struct cluster *c, struct effects *out, uint32_t node,
+[[nodiscard]] bool emit_pong_on(struct cluster *c, struct effects *out, uint32_t node,
 				bus_link link);
 /* Answers a PING or MEET that came on link from node, which may be NODE_NONE. */
-EMIT_MUST_USE bool emit_answer(struct cluster *c, struct effects *out, uint32_t node, bus_link link,
+[[nodiscard]] bool emit_answer(struct cluster *c, struct effects *out, uint32_t node, bus_link link,
 			       const struct bus_head *ping);
 /* Sends a PONG without gossip on a link of the node. */
-EMIT_MUST_USE bool emit_state_on(struct cluster *c, struct effects *out, struct emit_batch *batch,
+[[nodiscard]] bool emit_state_on(struct cluster *c, struct effects *out, struct emit_batch *batch,
 				 uint32_t node, bus_link link);
 /* Sends a FAIL message. All those of a batch must be about the same node. */
-EMIT_MUST_USE bool emit_fail_on(struct cluster *c, struct effects *out, struct emit_batch *batch,
+[[nodiscard]] bool emit_fail_on(struct cluster *c, struct effects *out, struct emit_batch *batch,
 				uint32_t failed, bus_link link);
 /* Sends a client's message to all connected nodes, or to those of our shard. The texts are not
  * copied. */
 void emit_publish(struct cluster *c, struct effects *out, bool shard,
 		  const struct bus_publish *publish);
 /* Sends one of our own messages, or returns false. */
-EMIT_MUST_USE bool emit_module(struct cluster *c, struct effects *out, uint32_t node,
+[[nodiscard]] bool emit_module(struct cluster *c, struct effects *out, uint32_t node,
 			       const struct module_msg *body);
 /* The same, to the voters that have cluster-quick-election, except our primary. */
-EMIT_MUST_USE bool emit_module_to_voters(struct cluster *c, struct effects *out,
+[[nodiscard]] bool emit_module_to_voters(struct cluster *c, struct effects *out,
 					 const struct module_msg *body);
 /* Sends MODULE_BEAT with this replication offset in its header. */
-EMIT_MUST_USE bool emit_beat(struct cluster *c, struct effects *out, uint32_t node,
+[[nodiscard]] bool emit_beat(struct cluster *c, struct effects *out, uint32_t node,
 			     const struct beat *beat, uint64_t offset);
 /* Pings the voters and our siblings, so that they learn of a PFAIL at once (fast_suspicion). */
-EMIT_MUST_USE bool emit_ping_voters(struct cluster *c, struct effects *out);
+[[nodiscard]] bool emit_ping_voters(struct cluster *c, struct effects *out);
 /* Broadcasts a FAIL message; restart.h has the exception. Returns false if there is no room for
  * it in this step. */
-EMIT_MUST_USE bool emit_fail_all(struct cluster *c, struct effects *out, uint32_t failed);
+[[nodiscard]] bool emit_fail_all(struct cluster *c, struct effects *out, uint32_t failed);
 /* Sends a FAIL message about ourselves to one node, whose outbound link must be up. */
 void emit_own_fail(struct cluster *c, struct effects *out, uint32_t node);
 /* Asks these nodes for their votes. The caller has requested the epoch's save. */

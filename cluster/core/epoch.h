@@ -8,7 +8,6 @@
  * Once nodes.conf has been read, only this module changes a config epoch.
  */
 #pragma once
-#include <stdbool.h>
 #include <stdint.h>
 
 struct cluster;

@@ -20,7 +20,6 @@
  * (clusterBeforeSleep()). That gives the same order, but its heartbeats wait too.
  */
 #pragma once
-#include <stdbool.h>
 #include <stdint.h>
 
 #include "cluster/sync/roster.h"

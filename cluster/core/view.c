@@ -13,7 +13,7 @@
 #define TABLE_FACTOR   4  /* places per node: short probes even when full */
 #define LINK_NODE_BITS 13 /* outbound link: counter, index, 0 */
 
-_Static_assert(CLUSTER_NODES_MAX < 1u << LINK_NODE_BITS, "an outbound link names its node");
+static_assert(CLUSTER_NODES_MAX < 1u << LINK_NODE_BITS, "an outbound link names its node");
 
 static uint32_t
 table_places(uint32_t nodes_max)
@@ -424,8 +424,8 @@ cluster_format(void *mem, uint32_t nodes_max, const struct cluster_config *confi
 	c->now_ms = now_ms;
 	c->nodes_max = nodes_max;
 	/* The tables lie behind the nodes; both are multiples of 8 bytes long. */
-	_Static_assert(sizeof(struct node) % 8 == 0 && sizeof(struct cluster) % 8 == 0,
-		       "tables are aligned");
+	static_assert(sizeof(struct node) % 8 == 0 && sizeof(struct cluster) % 8 == 0,
+		      "tables are aligned");
 	void *places = (uint8_t *)mem + table_at(nodes_max);
 	memset(places, 0, sizeof(uint64_t) * 2 * table_places(nodes_max));
 	c->by_id.places = places;

@@ -42,7 +42,7 @@ run_again_at(struct cluster *c, uint64_t at_ms)
 
 /* ---- messages ---- */
 
-EMIT_MUST_USE static bool
+[[nodiscard]] static bool
 tell(struct cluster *c, uint32_t node, enum module_type type, const struct beat *beat,
      struct effects *out)
 {
@@ -344,7 +344,7 @@ on_confirm(struct cluster *c, uint32_t voter, const struct beat *answer, struct 
 }
 
 /* Sends a SUSPECT or RENEW to all nodes that can confirm it. */
-EMIT_MUST_USE static bool
+[[nodiscard]] static bool
 ask(struct cluster *c, const struct module_msg *question, struct effects *out)
 {
 	uint32_t node = c->detector.suspicion.term != 0 ? sync_silence_confirmer(c) : NODE_NONE;

@@ -18,7 +18,6 @@
  * answers all of this, even while the node cannot serve, so these frames are no sign of life.
  */
 #pragma once
-#include <stdbool.h>
 #include <stdint.h>
 
 #include "cluster/detection/quick.h"

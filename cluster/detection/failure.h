@@ -18,7 +18,6 @@
  *   another has sent meanwhile.
  */
 #pragma once
-#include <stdbool.h>
 #include <stdint.h>
 
 #include "cluster/effect.h"

@@ -16,7 +16,6 @@
  *   minority, and its caller gives up the replies that it holds.
  */
 #pragma once
-#include <stdbool.h>
 #include <stdint.h>
 
 struct cluster;

@@ -8,7 +8,6 @@
  * but is signed with it. A copy says only what is true: that this process has ended.
  */
 #pragma once
-#include <stdbool.h>
 #include <stdint.h>
 
 #include "proto/bus/module.h"

@@ -16,7 +16,7 @@
 #define CONTACT_MS 100 /* a replica that had heard nothing for longer may have been cut off */
 #define POLL_MS    1   /* for the offset, which grows without an event */
 
-_Static_assert(QUICK_WINDOW_MS <= HEALTH_WRITABLE_MS, "a restarted primary must not serve yet");
+static_assert(QUICK_WINDOW_MS <= HEALTH_WRITABLE_MS, "a restarted primary must not serve yet");
 
 /* ---- tokens and notices (RULES.md "Token and notice") ---- */
 

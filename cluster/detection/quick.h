@@ -6,7 +6,6 @@
  * fresh for as long as they do not hear the primary either (detector.h).
  */
 #pragma once
-#include <stdbool.h>
 #include <stdint.h>
 
 #include "cluster/detection/notice.h"

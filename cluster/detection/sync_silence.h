@@ -6,7 +6,6 @@
  * tests/model/silence.pml has the model of these rules.
  */
 #pragma once
-#include <stdbool.h>
 #include <stdint.h>
 
 struct cluster;

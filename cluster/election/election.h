@@ -29,7 +29,6 @@
  * See also RULES.md "Failover".
  */
 #pragma once
-#include <stdbool.h>
 #include <stdint.h>
 
 #include "cluster/election/electorate.h"

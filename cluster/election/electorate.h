@@ -6,7 +6,6 @@
  * Redis's also refuse a shard for two node timeouts after a vote for it, so split votes lock it.
  */
 #pragma once
-#include <stdbool.h>
 #include <stdint.h>
 
 #include "cluster/cluster.h"

@@ -14,7 +14,6 @@
  * soon waits for longer than it lives.
  */
 #pragma once
-#include <stdbool.h>
 #include <stdint.h>
 
 struct bus_head;

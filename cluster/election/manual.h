@@ -15,7 +15,6 @@
  *   split the shard.
  */
 #pragma once
-#include <stdbool.h>
 #include <stdint.h>
 
 #include "cluster/effect.h"

@@ -10,7 +10,6 @@
  * of a shard with sync-replication, whose records have their own positions.
  */
 #pragma once
-#include <stdbool.h>
 #include <stdint.h>
 
 #include "cluster/election/history_stamp.h"

@@ -6,7 +6,6 @@
  * Keys are only stored and compared here. The caller makes them, and checks their signatures.
  */
 #pragma once
-#include <stdbool.h>
 #include <stdint.h>
 
 #include "cluster/effect.h"

@@ -7,7 +7,6 @@
  *   it ends the identity that the epochs belonged to.
  */
 #pragma once
-#include <stdbool.h>
 #include <stdint.h>
 
 struct cluster;

@@ -10,7 +10,6 @@
  *   from an unknown sender is ignored, except for the new nodes in a MEET.
  */
 #pragma once
-#include <stdbool.h>
 #include <stdint.h>
 
 #include "cluster/effect.h"

@@ -13,7 +13,6 @@
  *   (RULES.md "Address changes").
  */
 #pragma once
-#include <stdbool.h>
 #include <stdint.h>
 
 #include "cluster/effect.h"

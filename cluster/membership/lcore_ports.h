@@ -7,7 +7,6 @@
  *   ends, since the node may restart without such ports.
  */
 #pragma once
-#include <stdbool.h>
 #include <stdint.h>
 
 struct cluster;

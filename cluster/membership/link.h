@@ -12,7 +12,6 @@
  *   for it, or for an unknown link, changes nothing.
  */
 #pragma once
-#include <stdbool.h>
 #include <stdint.h>
 
 #include "cluster/effect.h"

@@ -6,7 +6,6 @@
  * has missed the change can recognize it in the message of a sibling.
  */
 #pragma once
-#include <stdbool.h>
 #include <stdint.h>
 
 struct bus_head;

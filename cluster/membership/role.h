@@ -16,7 +16,6 @@
  *   offsets ours has nothing to do.
  */
 #pragma once
-#include <stdbool.h>
 #include <stdint.h>
 
 struct cluster;

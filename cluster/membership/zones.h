@@ -5,7 +5,6 @@
  * without a known zone is in none: it is neither apart from another node, nor lost with it.
  */
 #pragma once
-#include <stdbool.h>
 #include <stdint.h>
 
 #include "proto/bus/msg.h"

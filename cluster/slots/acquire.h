@@ -29,7 +29,6 @@
  *   nodes that grant_note.h does not, such as a successor that has not saved a note yet.
  */
 #pragma once
-#include <stdbool.h>
 #include <stdint.h>
 
 #include "proto/bus/msg.h"

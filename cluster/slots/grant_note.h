@@ -16,7 +16,6 @@
  *   skip the same epochs before we yield to it, so that its election outbids that claim.
  */
 #pragma once
-#include <stdbool.h>
 #include <stdint.h>
 
 #include "proto/bus/msg.h"

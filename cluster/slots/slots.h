@@ -33,7 +33,6 @@
  *   a later one wins, as after a collision of epochs or a failover.
  */
 #pragma once
-#include <stdbool.h>
 #include <stdint.h>
 
 #include "proto/bus/msg.h"

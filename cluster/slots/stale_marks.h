@@ -6,7 +6,6 @@
  * takes over. A primary without open slots says so when it answers a PING of its replica.
  */
 #pragma once
-#include <stdbool.h>
 #include <stdint.h>
 
 struct bus_head;

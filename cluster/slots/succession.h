@@ -6,7 +6,6 @@
  * rules prevent that, and these functions do nothing or return false.
  */
 #pragma once
-#include <stdbool.h>
 #include <stdint.h>
 
 #include "proto/bus/msg.h"

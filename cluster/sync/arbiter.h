@@ -6,7 +6,6 @@
  * any time: nobody can win it then.
  */
 #pragma once
-#include <stdbool.h>
 #include <stdint.h>
 
 #include "proto/base/span.h"

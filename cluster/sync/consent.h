@@ -14,7 +14,6 @@
  * report shows that they were obeyed (sync_facts.h). Without sync-replication the gate is open.
  */
 #pragma once
-#include <stdbool.h>
 #include <stdint.h>
 
 #include "cluster/election/election.h"

@@ -15,7 +15,6 @@
  *   replica, except in a manual failover.
  */
 #pragma once
-#include <stdbool.h>
 #include <stdint.h>
 
 struct cluster;

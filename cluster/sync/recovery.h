@@ -8,7 +8,6 @@
  * stale: it decides only who asks, and the consents decide who wins (consent.h).
  */
 #pragma once
-#include <stdbool.h>
 #include <stdint.h>
 
 #include "cluster/sync/sync_facts.h"

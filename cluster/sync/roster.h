@@ -9,7 +9,6 @@
  * "Tiebreak").
  */
 #pragma once
-#include <stdbool.h>
 #include <stddef.h>
 #include <stdint.h>
 

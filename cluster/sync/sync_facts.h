@@ -5,7 +5,6 @@
  *     gate --struct sync_orders--> replication --struct sync_report--> gate
  */
 #pragma once
-#include <stdbool.h>
 #include <stdint.h>
 
 #include "cluster/sync/roster.h"

@@ -8,7 +8,6 @@
  *     off:  the primary, when no replica that is up wishes to stay --> each replica
  */
 #pragma once
-#include <stdbool.h>
 
 struct cluster;
 struct effects;

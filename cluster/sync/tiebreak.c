@@ -8,7 +8,7 @@
 #include "cluster/sync/witness.h"
 #include "proto/base/elapsed.h"
 
-EMIT_MUST_USE static bool
+[[nodiscard]] static bool
 request(struct cluster *c, const struct node_id *to, enum arbiter_verb verb, uint64_t number,
 	struct effects *out)
 {

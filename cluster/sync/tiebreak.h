@@ -11,7 +11,6 @@
  * longer needs the arbiter.
  */
 #pragma once
-#include <stdbool.h>
 #include <stdint.h>
 
 #include "cluster/membership/location.h"

@@ -5,8 +5,8 @@
 #include "cluster/core/emit.h"
 #include "cluster/core/view.h"
 
-_Static_assert(offsetof(struct module_witness, roster) + ROSTER_TEXT_MAX <= MODULE_PAYLOAD_MAX,
-	       "a witness fits into a message");
+static_assert(offsetof(struct module_witness, roster) + ROSTER_TEXT_MAX <= MODULE_PAYLOAD_MAX,
+	      "a witness fits into a message");
 
 bool
 witness_is_ready(const struct cluster *c)

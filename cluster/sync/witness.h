@@ -2,7 +2,6 @@
  * what it has heard from them. CONSENT (consent.h) and STATUS (recovery.h) carry the same fields.
  */
 #pragma once
-#include <stdbool.h>
 #include <stdint.h>
 
 #include "cluster/sync/roster.h"

@@ -18,7 +18,6 @@
  * Files without such lines, as those of other servers, always count as sound.
  */
 #pragma once
-#include <stdbool.h>
 #include <stddef.h>
 #include <stdint.h>
 

@@ -11,7 +11,6 @@
  * Numbers have 20 decimal digits, so the size is fixed. It is below that of a disk sector.
  */
 #pragma once
-#include <stdbool.h>
 #include <stdint.h>
 
 #include "proto/aof/encoder.h"
@@ -47,7 +46,7 @@ const struct aof_ancestor *aof_lineage_oldest(const struct aof_lineage *lineage,
 
 void aof_claim_format(const struct aof_claim *claim, uint8_t text[AOF_CLAIM_SIZE]);
 /* Returns false if the text is not exactly what aof_claim_format() writes. */
-bool aof_claim_parse(struct span text, struct aof_claim *claim) __attribute__((warn_unused_result));
+[[nodiscard]] bool aof_claim_parse(struct span text, struct aof_claim *claim);
 /* Returns whether files that end at this position have all that the claim names. If so, it gets the
  * ancestors of that position. */
 bool aof_claim_is_met(const struct aof_claim *claim, const struct aof_position *position,

@@ -30,7 +30,6 @@
  *   out, and of every SELECT of the stream. rebuild.h needs that.
  */
 #pragma once
-#include <stdbool.h>
 #include <stddef.h>
 #include <stdint.h>
 
@@ -82,8 +81,8 @@ void aof_encoder_set_id(struct aof_encoder *e, const char id[AOF_ID_LEN]);
 /* Encodes bytes from the front of *in until they are used up, the rest is the start of a header
  * (scanner.h "Scanning in pieces"), or out has less than AOF_ROOM_MIN bytes left. now_s is the Unix
  * time for time stamps, or 0 for none. Returns false if the stream is malformed. */
-bool aof_encode(struct aof_encoder *e, struct span *in, struct aof_output *out, uint64_t now_s)
-	__attribute__((warn_unused_result));
+[[nodiscard]] bool aof_encode(struct aof_encoder *e, struct span *in, struct aof_output *out,
+			      uint64_t now_s);
 /* Ends a batch, outside any command. It needs AOF_ADDED_MAX bytes, which aof_encode() leaves. */
 void aof_encode_end(struct aof_encoder *e, struct aof_output *out);
 

@@ -1,7 +1,6 @@
 /* proto/aof/manifest.c - splits each line as an inline command, which has the same quoting. */
 #include "proto/aof/manifest.h"
 
-#include <stdbool.h>
 #include <string.h>
 #include <strings.h>
 

@@ -8,7 +8,6 @@
  * Names are quoted as in redis.conf. Redis: aofLoadManifestFromFile().
  */
 #pragma once
-#include <stdbool.h>
 #include <stddef.h>
 #include <stdint.h>
 
@@ -50,8 +49,8 @@ struct manifest {
 size_t manifest_entries_max(struct span text);
 /* Fills manifest->entries, which must have room for manifest_entries_max(). After a failure,
  * *line is the number of the offending line, from 1. */
-enum manifest_status manifest_parse(struct span text, struct manifest *manifest, size_t *line)
-	__attribute__((warn_unused_result));
+[[nodiscard]] enum manifest_status manifest_parse(struct span text, struct manifest *manifest,
+						  size_t *line);
 /* Returns whether a server could have written these entries. A manifest has no checksum, but a
  * flipped bit that changes which files are loaded makes it irregular, or names a missing file. */
 bool manifest_is_regular(const struct manifest *manifest);

@@ -10,7 +10,6 @@
  * - resp_parse() accepts every command that the scanner accepts.
  */
 #pragma once
-#include <stdbool.h>
 #include <stdint.h>
 
 #include "proto/base/span.h"
@@ -43,7 +42,7 @@ struct aof_scanner {         /* all zero: before the first item, in database 0 *
 };
 
 /* Consumes the next item, or as much of it as has arrived, from the front of *in. */
-enum aof_item aof_scan(struct aof_scanner *s, struct span *in) __attribute__((warn_unused_result));
+[[nodiscard]] enum aof_item aof_scan(struct aof_scanner *s, struct span *in);
 
 /* Consumes whole items of the kind AOF_COMMAND, which change nothing in a scanner that is between
  * two commands. Returns their number. */

@@ -4,7 +4,6 @@
  * of both families can therefore be compared and hashed as bytes.
  */
 #pragma once
-#include <stdbool.h>
 #include <stdint.h>
 #include <string.h>
 
@@ -19,7 +18,7 @@
 enum address_family { ADDRESS_IPV4, ADDRESS_IPV6, ADDRESS_FAMILIES };
 
 struct address {
-	_Alignas(uint32_t) uint8_t bytes[16]; /* in network byte order */
+	alignas(uint32_t) uint8_t bytes[16]; /* in network byte order */
 };
 
 #define ADDRESS_NONE ((struct address){{0}}) /* the unspecified address, "::" */

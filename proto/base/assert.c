@@ -30,7 +30,7 @@ say(const char *text)
 		return;
 }
 
-_Noreturn void
+[[noreturn]] void
 assert_failed(const char *file, int line, const char *function, const char *expression)
 {
 	if (*reporter() != NULL) {

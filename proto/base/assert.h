@@ -10,8 +10,8 @@
 #pragma once
 
 /* Prints "file:line: function: expression" to standard error and aborts. Any thread. */
-_Noreturn void assert_failed(const char *file, int line, const char *function,
-			     const char *expression);
+[[noreturn]] void assert_failed(const char *file, int line, const char *function,
+				const char *expression);
 
 #define ASSERT(expression)                                                                         \
 	((expression) ? (void)0 : assert_failed(__FILE__, __LINE__, __func__, #expression))

@@ -4,7 +4,6 @@
  * No bounds are checked here: the caller has done that.
  */
 #pragma once
-#include <stdbool.h>
 #include <stddef.h>
 #include <stdint.h>
 #include <string.h>

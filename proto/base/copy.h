@@ -1,7 +1,6 @@
 /* proto/base/copy.h - copies that memcpy() does slowly: very short ones, and long ones to memory
  * that is in no cache. */
 #pragma once
-#include <stdbool.h>
 #include <stddef.h>
 #include <stdint.h>
 #include <string.h>

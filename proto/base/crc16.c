@@ -6,7 +6,6 @@
  */
 #include "proto/base/crc16.h"
 
-#include <stdbool.h>
 #include <string.h>
 
 #include "proto/base/bytes.h"
@@ -14,7 +13,7 @@
 #include "proto/base/crc_table.h"
 #include "proto/base/limits.h"
 
-_Static_assert(SLOT_COUNT == 16384, "a slot is the low 14 bits");
+static_assert(SLOT_COUNT == 16384, "a slot is the low 14 bits");
 
 static const uint16_t tables[8][256] = {
 	{CRC_TABLE(0x1021, 0x2042, 0x4084, 0x8108, 0x1231, 0x2462, 0x48c4, 0x9188)},

@@ -8,8 +8,6 @@
  * matches only an empty pattern (KEYS and SCAN take "*" alone for all keys and do not call this).
  */
 #pragma once
-#include <stdbool.h>
-
 #include "proto/base/span.h"
 
 /* Takes at most pattern.len * text.len steps for any pattern. nocase folds only ASCII letters. */

@@ -1,6 +1,5 @@
 /* proto/base/networks.h - the addresses of a node: one IPv4 address, one IPv6 address, or both. */
 #pragma once
-#include <stdbool.h>
 #include <stdint.h>
 
 #include "proto/base/address.h"

@@ -1,6 +1,5 @@
 /* proto/base/number.h - integers as decimal text, the only way Redis writes and accepts them. */
 #pragma once
-#include <stdbool.h>
 #include <stddef.h>
 #include <stdint.h>
 

@@ -3,7 +3,6 @@
  * A span does not own its bytes. The function that returns one says how long they live.
  */
 #pragma once
-#include <stdbool.h>
 #include <stddef.h>
 #include <stdint.h>
 #include <string.h>

@@ -12,7 +12,6 @@
  * - Nodes are the caller's memory; one that is linked must not move or be freed.
  */
 #pragma once
-#include <stdbool.h>
 #include <stdint.h>
 
 #define WHEEL_TICK_US 128u

@@ -12,8 +12,8 @@
 
 enum login_kind { LOGIN_PASSWORD = 0, LOGIN_HASH = 1 };
 
-_Static_assert(KNOCK_PREFIX_LEN + (size_t)2 * BUS_KNOCK_RANDOM == NODE_ID_LEN, "a valid id");
-_Static_assert(BUS_PROOF_MAX <= UINT16_MAX, "each length of a login fits its field");
+static_assert(KNOCK_PREFIX_LEN + (size_t)2 * BUS_KNOCK_RANDOM == NODE_ID_LEN, "a valid id");
+static_assert(BUS_PROOF_MAX <= UINT16_MAX, "each length of a login fits its field");
 
 static uint8_t *
 put(uint8_t *at, const uint8_t *bytes, size_t len)

@@ -10,7 +10,6 @@
  * big-endian. Nothing here computes or checks a signature.
  */
 #pragma once
-#include <stdbool.h>
 #include <stddef.h>
 #include <stdint.h>
 

@@ -21,7 +21,7 @@
 #define STATE_FAIL    1u
 
 #define NEXT(field, before, size)                                                                  \
-	_Static_assert((field) == (before) + (size), #field " follows " #before)
+	static_assert((field) == (before) + (size), #field " follows " #before)
 
 /* These are offsets in the header. The body follows at BUS_HEAD_SIZE, or at BUS_LIGHT_HEAD_SIZE
  * after a light header. */
@@ -109,9 +109,9 @@ enum {
 NEXT(EXT_TYPE, EXT_LENGTH, 4);
 NEXT(EXT_ZEROS, EXT_TYPE, 2);
 NEXT(EXT_DATA, EXT_ZEROS, 2);
-_Static_assert(EXT_FORGOTTEN_SIZE % EXT_UNIT == 0 && EXT_SHARD_ID_SIZE % EXT_UNIT == 0,
-	       "need no padding");
-_Static_assert(BUS_NAME_MAX % EXT_UNIT == 0, "a padded name fits");
+static_assert(EXT_FORGOTTEN_SIZE % EXT_UNIT == 0 && EXT_SHARD_ID_SIZE % EXT_UNIT == 0,
+	      "need no padding");
+static_assert(BUS_NAME_MAX % EXT_UNIT == 0, "a padded name fits");
 
 /* Numbers on the wire. From 4 on Redis 8 and Valkey use them for different extensions. */
 enum extension_type {

@@ -40,7 +40,7 @@ static const struct module_field layouts[MODULE_TYPE_COUNT][MODULE_FIELDS_MAX + 
 };
 /* clang-format on */
 
-_Static_assert(sizeof(struct module_msg) <= UINT8_MAX, "a field's offset has one byte");
+static_assert(sizeof(struct module_msg) <= UINT8_MAX, "a field's offset has one byte");
 
 const struct module_field *
 module_fields(unsigned type)

@@ -9,7 +9,6 @@
  * (cluster/core/dispatch.c).
  */
 #pragma once
-#include <stdbool.h>
 #include <stddef.h>
 #include <stdint.h>
 #include <string.h>

@@ -11,7 +11,6 @@
  * asserted. A value owns nothing: gossip and payload point into memory of its creator.
  */
 #pragma once
-#include <stdbool.h>
 #include <stddef.h>
 #include <stdint.h>
 #include <string.h>

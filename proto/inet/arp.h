@@ -6,7 +6,6 @@
  *   an entry becomes STALE). An announcement counts as the answer for a PENDING or FAILED entry.
  */
 #pragma once
-#include <stdbool.h>
 #include <stdint.h>
 
 #include "proto/inet/host.h"

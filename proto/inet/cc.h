@@ -19,7 +19,6 @@
  * It only decides; the caller sends. Windows and amounts are bytes.
  */
 #pragma once
-#include <stdbool.h>
 #include <stdint.h>
 
 #include "proto/inet/tcp.h"

@@ -11,4 +11,4 @@ struct flow {
 };
 
 #define FLOW_SIZE 20
-_Static_assert(sizeof(struct flow) == FLOW_SIZE, "no padding, so it may be compared and hashed");
+static_assert(sizeof(struct flow) == FLOW_SIZE, "no padding, so it may be compared and hashed");

@@ -1,6 +1,5 @@
 /* proto/inet/host.h - our own addresses, as the parsers and builders of packets need them. */
 #pragma once
-#include <stdbool.h>
 #include <stdint.h>
 
 #include "proto/base/address.h"

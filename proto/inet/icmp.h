@@ -5,7 +5,6 @@
  * (CVE-2020-25705).
  */
 #pragma once
-#include <stdbool.h>
 #include <stdint.h>
 
 #include "proto/base/prng.h"

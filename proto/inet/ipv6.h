@@ -5,7 +5,6 @@
  * are ignored or refused as their type says, and a routing header must have no segments left.
  */
 #pragma once
-#include <stdbool.h>
 #include <stdint.h>
 
 #include "proto/base/address.h"

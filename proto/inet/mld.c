@@ -21,8 +21,8 @@ enum { RECORD_IS_EXCLUDE = 2, RECORD_TO_EXCLUDE = 4 }; /* no source is excluded 
 static const uint8_t router_alert[] = {PROTOCOL_ICMPV6, 0, 5, 2, 0, 0, 1, 0};
 
 #define MESSAGE_AT (ETHER_SIZE + IPV6_SIZE + sizeof(router_alert))
-_Static_assert(MESSAGE_AT + ICMP_SIZE + (size_t)GROUPS_MAX * RECORD_SIZE == MLD_FRAME_MAX,
-	       "the longest report");
+static_assert(MESSAGE_AT + ICMP_SIZE + (size_t)GROUPS_MAX * RECORD_SIZE == MLD_FRAME_MAX,
+	      "the longest report");
 
 /* Fills both places, and returns 1 if they are the same group. */
 static unsigned

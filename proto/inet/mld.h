@@ -5,7 +5,6 @@
  * them. A report therefore always names both.
  */
 #pragma once
-#include <stdbool.h>
 #include <stdint.h>
 
 #include "proto/base/prng.h"

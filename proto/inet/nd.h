@@ -11,7 +11,6 @@
  * Neighbours are kept in the cache that ARP uses too (neighbour_cache.h).
  */
 #pragma once
-#include <stdbool.h>
 #include <stdint.h>
 
 #include "proto/inet/neighbour_cache.h"

@@ -24,7 +24,6 @@
  *   and a flood from absent hosts takes no more than that.
  */
 #pragma once
-#include <stdbool.h>
 #include <stdint.h>
 
 #include "proto/base/address.h"

@@ -5,7 +5,6 @@
  * only place that walks such a list.
  */
 #pragma once
-#include <stdbool.h>
 #include <stdint.h>
 
 #include "proto/inet/tcp.h"

@@ -17,8 +17,8 @@
 #include "proto/inet/tcp_state.h"
 
 enum { ARP_SIZE = ARP_FRAME_SIZE - ETHER_SIZE };
-_Static_assert(PACKET_TCP_HEADERS_MAX == ETHER_SIZE + IPV6_SIZE + TCP_SIZE + OPTIONS_SIZE_MAX,
-	       "room for the longest headers");
+static_assert(PACKET_TCP_HEADERS_MAX == ETHER_SIZE + IPV6_SIZE + TCP_SIZE + OPTIONS_SIZE_MAX,
+	      "room for the longest headers");
 
 enum { ETHERTYPE_LEAST = 0x600 };
 enum { ETHERTYPE_8021Q = 0x8100, ETHERTYPE_8021AD = 0x88a8, TAG_SIZE = 4, TAGS_MAX = 2 };

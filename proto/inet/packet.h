@@ -11,7 +11,6 @@
  * RFC 894, 826, 791, 8200, 1122 3.2.1, 9293 3.1; tests/pkt/ATTACKS.md 9, 10, 26, 28, 39.
  */
 #pragma once
-#include <stdbool.h>
 #include <stdint.h>
 
 #include "proto/base/span.h"

@@ -10,7 +10,7 @@ union contents {
 	};
 	uint64_t words[ROUTE_WORDS];
 };
-_Static_assert(sizeof(struct flow) + sizeof(struct route) == sizeof(union contents), "no padding");
+static_assert(sizeof(struct flow) + sizeof(struct route) == sizeof(union contents), "no padding");
 
 static uint32_t
 first_way(const struct routes *routes, const struct flow *key)

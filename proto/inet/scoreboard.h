@@ -17,7 +17,6 @@
  * the guess moves no decision between them.
  */
 #pragma once
-#include <stdbool.h>
 #include <stdint.h>
 
 #include "proto/inet/ranges.h"

@@ -1,6 +1,5 @@
 /* proto/inet/seq.h - sequence numbers, which wrap (RFC 9293 3.4). */
 #pragma once
-#include <stdbool.h>
 #include <stdint.h>
 
 typedef uint32_t tcp_seq; /* compare with seq_lt() and friends, never with < */

@@ -22,7 +22,6 @@
  *   duplicates make it retransmit (RFC 5681 4.2).
  */
 #pragma once
-#include <stdbool.h>
 #include <stdint.h>
 
 #include "proto/inet/seq.h"

@@ -1,6 +1,5 @@
 /* proto/inet/tcp_config.h - options of connections, and their defaults. */
 #pragma once
-#include <stdbool.h>
 #include <stdint.h>
 
 #define IP_TCP_HEADERS   40 /* without options */

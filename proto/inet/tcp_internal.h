@@ -1,6 +1,5 @@
 /* proto/inet/tcp_internal.h - what tcp_*.c share. Nobody else includes this. */
 #pragma once
-#include <stdbool.h>
 #include <stddef.h>
 #include <stdint.h>
 

@@ -1,7 +1,6 @@
 /* proto/inet/tcp_rto.h - how long a connection waits for an ACK: the retransmit timeout, its
  * backoff, and the tail probe before it. A part of tcp_internal.h. */
 #pragma once
-#include <stdbool.h>
 #include <stdint.h>
 
 #include "proto/base/elapsed.h"

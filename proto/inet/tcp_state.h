@@ -28,7 +28,6 @@
  * - Once F-RTO has sent new bytes, send_at is snd_nxt.
  */
 #pragma once
-#include <stdbool.h>
 #include <stddef.h>
 #include <stdint.h>
 
@@ -155,7 +154,7 @@ struct tcp {
 	tcp_seq probe_end;        /* TCP_MARK_PROBED */
 	uint64_t challenge_at_us; /* the next challenge ACK is not allowed before */
 };
-_Static_assert(sizeof(struct tcp) <= 256, "a connection is to fit in 512 bytes");
+static_assert(sizeof(struct tcp) <= 256, "a connection is to fit in 512 bytes");
 
 /* Returns the MSS of a peer that has sent none. */
 static inline uint16_t

@@ -5,7 +5,6 @@
  *         | ACK | reopen | end
  */
 #pragma once
-#include <stdbool.h>
 #include <stdint.h>
 
 #include "proto/inet/tcp.h"

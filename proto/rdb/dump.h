@@ -7,7 +7,6 @@
  * Redis: createDumpPayload(), verifyDumpPayload().
  */
 #pragma once
-#include <stdbool.h>
 #include <stddef.h>
 #include <stdint.h>
 
@@ -31,18 +30,17 @@ struct rdb_dump {
 uint16_t rdb_dump_footer_version(struct span payload);
 /* Checks only the footer: version and checksum. Redis 8 leaves the checksum 0 in atomic slot
  * migrations, so that is accepted in Redis's versions from 12 on, which older servers refuse. */
-enum rdb_dump_status rdb_dump_check(struct span payload) __attribute__((warn_unused_result));
+[[nodiscard]] enum rdb_dump_status rdb_dump_check(struct span payload);
 /* Checks the footer, and fills out on DUMP_OK. out->body is valid as long as the payload. The body
  * is validated only when it is read. */
-enum rdb_dump_status rdb_dump_open(struct span payload, struct rdb_dump *out)
-	__attribute__((warn_unused_result));
+[[nodiscard]] enum rdb_dump_status rdb_dump_open(struct span payload, struct rdb_dump *out);
 
 /* Returns the version in the footer of a payload of this enum rdb_type. */
 enum rdb_version rdb_dump_version(uint8_t type);
 /* These write the type, and the footer with the oldest version that has the type. They return false
  * if the window is full (writer.h "Full window"). */
-bool rdb_dump_begin(struct rdb_writer *w, uint8_t type) RDB_UNUSED_RESULT;
-bool rdb_dump_end(struct rdb_writer *w, uint8_t type) RDB_UNUSED_RESULT;
+[[nodiscard]] bool rdb_dump_begin(struct rdb_writer *w, uint8_t type);
+[[nodiscard]] bool rdb_dump_end(struct rdb_writer *w, uint8_t type);
 /* Returns the greatest possible size of the payload for a string of len bytes. */
 size_t rdb_dump_string_size_max(size_t len);
 /* Writes the payload of a string and returns its size. at must have room for

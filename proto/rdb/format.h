@@ -10,7 +10,6 @@
  * Redis: rdbLoadRioWithLoadingCtx().
  */
 #pragma once
-#include <stdbool.h>
 #include <stdint.h>
 
 enum rdb_dialect { RDB_DIALECT_REDIS, RDB_DIALECT_VALKEY };

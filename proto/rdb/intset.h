@@ -8,6 +8,5 @@
 #include "proto/rdb/packed.h"
 
 /* packed.h has the contract of these two functions. */
-enum packed_status intset_check(struct span blob, uint32_t *count)
-	__attribute__((warn_unused_result));
+[[nodiscard]] enum packed_status intset_check(struct span blob, uint32_t *count);
 bool intset_next(struct span blob, size_t *at, struct packed_entry *out);

@@ -19,13 +19,11 @@
 struct rdb_strings; /* short_strings.h */
 
 /* packed.h has the contract of these two functions. Redis: lpValidateIntegrity(). */
-enum packed_status listpack_check(struct span blob, uint32_t *count)
-	__attribute__((warn_unused_result));
+[[nodiscard]] enum packed_status listpack_check(struct span blob, uint32_t *count);
 bool listpack_next(struct span blob, size_t *at, struct packed_entry *out);
 /* Does the work of both in one pass, and gives integers as text. Returns false if the blob is
  * malformed, or its header does not promise that the elements fit in out. */
-bool listpack_read_all(struct span blob, struct rdb_strings *out)
-	__attribute__((warn_unused_result));
+[[nodiscard]] bool listpack_read_all(struct span blob, struct rdb_strings *out);
 /* Reads the element before *at, and moves *at to it. Returns false if there is none. *at is the
  * offset of an element or of the end mark, never 0, in a blob that was checked. */
 bool listpack_prev(struct span blob, size_t *at, struct packed_entry *out);

@@ -8,7 +8,6 @@
  * would be in memory twice.
  */
 #pragma once
-#include <stdbool.h>
 #include <stddef.h>
 #include <stdint.h>
 
@@ -33,6 +32,6 @@ struct lzf {
 void lzf_begin(struct lzf *z, uint8_t *at, size_t size);
 /* Unpacks the next len bytes. Returns false if they refer to bytes before the result, or if the
  * result does not fit; z must not be used again then. */
-bool lzf_feed(struct lzf *z, const uint8_t *bytes, size_t len) __attribute__((warn_unused_result));
+[[nodiscard]] bool lzf_feed(struct lzf *z, const uint8_t *bytes, size_t len);
 /* Returns whether the result is full and the input ended between two instructions. */
 bool lzf_ended(const struct lzf *z);

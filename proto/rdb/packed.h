@@ -9,7 +9,6 @@
  * - Rule "Iteration in place". Begin with at = 0. Entries lie in the blob; nothing is copied.
  */
 #pragma once
-#include <stdbool.h>
 #include <stddef.h>
 #include <stdint.h>
 

@@ -20,7 +20,6 @@
  * ziplist.h) come as strings and are NOT yet validated.
  */
 #pragma once
-#include <stdbool.h>
 #include <stddef.h>
 #include <stdint.h>
 
@@ -132,7 +131,7 @@ void rdb_reader_init(struct rdb_reader *r, const struct rdb_limits *limits, uint
 void rdb_reader_init_value(struct rdb_reader *r, const struct rdb_limits *limits, uint8_t type,
 			   enum rdb_dialect dialect, struct span key);
 /* Returns the next event, and advances *in past the bytes that it used. *in may be empty. */
-enum rdb_event rdb_read(struct rdb_reader *r, struct span *in) __attribute__((warn_unused_result));
+[[nodiscard]] enum rdb_event rdb_read(struct rdb_reader *r, struct span *in);
 /* Answers RDB_ROOM. at has room for item.number bytes, and belongs to the reader until the string's
  * event; if the string is a key or the name of an RDB_AUX, r->item.key points there until that item
  * ends. If at is NULL, the string is skipped. */

@@ -5,7 +5,6 @@
  * called again.
  */
 #pragma once
-#include <stdbool.h>
 #include <stddef.h>
 #include <stdint.h>
 

@@ -19,7 +19,6 @@
  * as enum rdb_type tells } ... }, end.
  */
 #pragma once
-#include <stdbool.h>
 #include <stddef.h>
 #include <stdint.h>
 
@@ -72,18 +71,17 @@ bool rdb_writer_window(struct rdb_writer *w, uint8_t *at, size_t size);
 /* Ends the use of the window and returns how many bytes were written to it. */
 size_t rdb_writer_take(struct rdb_writer *w);
 
-#define RDB_UNUSED_RESULT __attribute__((warn_unused_result))
-bool rdb_write_magic(struct rdb_writer *w, enum rdb_version version) RDB_UNUSED_RESULT;
-bool rdb_write_aux(struct rdb_writer *w, struct span name, struct span value) RDB_UNUSED_RESULT;
-bool rdb_write_aux_number(struct rdb_writer *w, struct span name, int64_t value) RDB_UNUSED_RESULT;
-bool rdb_write_function(struct rdb_writer *w, struct span code) RDB_UNUSED_RESULT;
-bool rdb_write_select(struct rdb_writer *w, uint64_t db) RDB_UNUSED_RESULT;
-bool rdb_write_resize(struct rdb_writer *w, uint64_t keys, uint64_t expires) RDB_UNUSED_RESULT;
+[[nodiscard]] bool rdb_write_magic(struct rdb_writer *w, enum rdb_version version);
+[[nodiscard]] bool rdb_write_aux(struct rdb_writer *w, struct span name, struct span value);
+[[nodiscard]] bool rdb_write_aux_number(struct rdb_writer *w, struct span name, int64_t value);
+[[nodiscard]] bool rdb_write_function(struct rdb_writer *w, struct span code);
+[[nodiscard]] bool rdb_write_select(struct rdb_writer *w, uint64_t db);
+[[nodiscard]] bool rdb_write_resize(struct rdb_writer *w, uint64_t keys, uint64_t expires);
 /* Writes all that precedes a value. Of idle_s and freq only one is written: idle_s if both are
  * given. Redis: rdbSaveKeyValuePair(). */
-bool rdb_write_key(struct rdb_writer *w, const struct rdb_write_key *key) RDB_UNUSED_RESULT;
+[[nodiscard]] bool rdb_write_key(struct rdb_writer *w, const struct rdb_write_key *key);
 /* These write the parts of a value. */
-bool rdb_write_string(struct rdb_writer *w, struct span bytes) RDB_UNUSED_RESULT;
+[[nodiscard]] bool rdb_write_string(struct rdb_writer *w, struct span bytes);
 /* Returns the bytes that are left in the window; SIZE_MAX for a counting writer. */
 size_t rdb_writer_room(const struct rdb_writer *w);
 /* Writes strings for which there is room, as rdb_write_string() would. */
@@ -91,13 +89,13 @@ void rdb_write_strings(struct rdb_writer *w, const struct span *strings, size_t 
 /* Does the same for members of a sorted set with their scores, from the last to the first. */
 void rdb_write_members(struct rdb_writer *w, const struct span *names, const double *scores,
 		       size_t count);
-bool rdb_write_number(struct rdb_writer *w, uint64_t number) RDB_UNUSED_RESULT; /* also a count */
-bool rdb_write_score(struct rdb_writer *w, double score) RDB_UNUSED_RESULT;
-bool rdb_write_time(struct rdb_writer *w, int64_t ms) RDB_UNUSED_RESULT;
-bool rdb_write_id(struct rdb_writer *w, const uint8_t id[RDB_STREAM_ID_SIZE]) RDB_UNUSED_RESULT;
+[[nodiscard]] bool rdb_write_number(struct rdb_writer *w, uint64_t number); /* also a count */
+[[nodiscard]] bool rdb_write_score(struct rdb_writer *w, double score);
+[[nodiscard]] bool rdb_write_time(struct rdb_writer *w, int64_t ms);
+[[nodiscard]] bool rdb_write_id(struct rdb_writer *w, const uint8_t id[RDB_STREAM_ID_SIZE]);
 /* These are for dump.c. They write a type byte, and the result of rdb_footer(). */
-bool rdb_write_type(struct rdb_writer *w, uint8_t type) RDB_UNUSED_RESULT;
-bool rdb_write_footer(struct rdb_writer *w, unsigned version) RDB_UNUSED_RESULT;
+[[nodiscard]] bool rdb_write_type(struct rdb_writer *w, uint8_t type);
+[[nodiscard]] bool rdb_write_footer(struct rdb_writer *w, unsigned version);
 /* Writes the footer of a DUMP payload of this version, or of a file, and returns its size. crc is
  * the checksum of all bytes before it. */
 size_t rdb_footer(uint8_t *at, unsigned version, uint64_t crc);

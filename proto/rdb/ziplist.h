@@ -12,6 +12,5 @@
 #include "proto/rdb/packed.h"
 
 /* packed.h has the contract of these two functions. Redis: ziplistValidateIntegrity(). */
-enum packed_status ziplist_check(struct span blob, uint32_t *count)
-	__attribute__((warn_unused_result));
+[[nodiscard]] enum packed_status ziplist_check(struct span blob, uint32_t *count);
 bool ziplist_next(struct span blob, size_t *at, struct packed_entry *out);

@@ -11,7 +11,6 @@
  */
 #include "proto/resp/double.h"
 
-#include <stdbool.h>
 #include <stdint.h>
 #include <stdlib.h>
 #include <string.h>

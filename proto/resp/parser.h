@@ -12,7 +12,6 @@
  *                                RESP_BAD_*  protocol error: reply resp_status_text(), then close
  */
 #pragma once
-#include <stdbool.h>
 #include <stddef.h>
 #include <stdint.h>
 

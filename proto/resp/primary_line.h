@@ -43,5 +43,4 @@ struct primary_values {
 };
 
 /* Parses the first line of in, and looks at nothing after it. The spans of out point into in. */
-enum primary_line primary_line_read(struct span in, struct primary_values *out)
-	__attribute__((warn_unused_result));
+[[nodiscard]] enum primary_line primary_line_read(struct span in, struct primary_values *out);

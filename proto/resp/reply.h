@@ -19,7 +19,6 @@
  * Valkey sends them.
  */
 #pragma once
-#include <stdbool.h>
 #include <stdint.h>
 
 #include "proto/base/span.h"
@@ -108,9 +107,9 @@ struct reply_reader {  /* all zero: at the start of a reply */
 
 /* Reads the next token from *in, and advances *in past the bytes that it used. After REPLY_BAD_*
  * the reader must not be used again. */
-enum reply_status reply_next(struct reply_reader *r, const struct reply_limits *limits,
-			     struct span *in, struct reply_token *out)
-	__attribute__((warn_unused_result));
+[[nodiscard]] enum reply_status reply_next(struct reply_reader *r,
+					   const struct reply_limits *limits, struct span *in,
+					   struct reply_token *out);
 
 /* Within an aggregate: skips short bulk strings that have arrived whole, as if reply_next() had
  * returned them, but never the last element. For callers that do not need their contents. */

@@ -13,7 +13,6 @@
  * - Nothing may be opened after a status other than RECORD_DATA and RECORD_NO_DATA.
  */
 #pragma once
-#include <stdbool.h>
 #include <stdint.h>
 
 #include "proto/base/span.h"

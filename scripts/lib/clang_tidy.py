@@ -18,6 +18,7 @@ import subprocess
 import sys
 
 ROOT = pathlib.Path(__file__).resolve().parent.parent.parent
+PROGRAM = "clang-tidy-22"
 FILE_SECONDS_MAX = 300
 JOBS = 2
 # Steps that the path-sensitive analyser takes in a function, if all files are looked at and if some are named. 109 faults were planted in
@@ -51,7 +52,7 @@ def key(path: str, common: bytes) -> str:
 def lint(build: pathlib.Path, path: str, steps: int) -> str:
     """What clang-tidy has to say of one file, one finding a line."""
     extra = ["-Wno-unknown-warning-option", FEW_INTRINSICS, "-Xclang", "-analyzer-config", "-Xclang", f"max-nodes={steps}"]
-    command = ["clang-tidy", "--extra-arg=-Wno-error", "--quiet", "-p", str(build / COMMANDS), *(f"--extra-arg={word}" for word in extra),
+    command = [PROGRAM, "--extra-arg=-Wno-error", "--quiet", "-p", str(build / COMMANDS), *(f"--extra-arg={word}" for word in extra),
                "--header-filter=/(app|cluster|proto|tests)/", path]
     try:
         done = subprocess.run(command, cwd=ROOT, capture_output=True, text=True, timeout=FILE_SECONDS_MAX, check=False)
@@ -97,7 +98,7 @@ def main() -> int:
         paths, steps = sorted(compiled & set(sys.argv[2:])), STEPS_NAMED
     else:
         paths, steps = sorted(compiled), STEPS_ALL
-    version = subprocess.run(["clang-tidy", "--version"], capture_output=True, check=True, timeout=60).stdout
+    version = subprocess.run([PROGRAM, "--version"], capture_output=True, check=True, timeout=60).stdout
     settings = [ROOT / ".clang-tidy", ROOT / "tests/.clang-tidy", pathlib.Path(__file__)]
     common = version + str(steps).encode() + b"".join(path.read_bytes() for path in settings)
     STAMPS.mkdir(parents=True, exist_ok=True)

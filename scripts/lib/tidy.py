@@ -422,7 +422,7 @@ def check_globals(tree: Tree) -> Iterator[Finding]:
                 head = text[start:at]
                 if c == ";" or head.rstrip().endswith("="):
                     match = re.match(r"\s*static\s+(?!inline)([^()]*)$", head.split("=")[0])
-                    if match is not None and can_change(match.group(1)) and "_Thread_local" not in head:
+                    if match is not None and can_change(match.group(1)) and "thread_local" not in head:
                         yield Finding("globals", s.path, line_of(text, start + len(head) - len(head.lstrip())),
                                       "data at file scope that can change: put it into the struct of its owner")
             depth += {"{": 1, "}": -1}.get(c, 0)

@@ -309,7 +309,7 @@ main(int argc, char **argv)
 	tls_memory_install();
 	need(eal_start(argc, argv, &lcores, error) >= 0, error);
 	need(lcores.data_count == 1, "exactly two lcores are needed");
-	struct bench *b = rte_zmalloc("bench", sizeof(*b), _Alignof(struct bench));
+	struct bench *b = rte_zmalloc("bench", sizeof(*b), alignof(struct bench));
 	need(b != NULL && config_init(&b->config), "no memory");
 	need(config_load(&b->config, &files, count, directives, error), error);
 	b->runs = directives + count;

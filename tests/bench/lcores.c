@@ -45,7 +45,7 @@
 #define LINE_MOVES  4000
 
 struct pair { /* a data lcore and its generator */
-	_Alignas(RTE_CACHE_LINE_SIZE) struct bench *bench;
+	alignas(RTE_CACHE_LINE_SIZE) struct bench *bench;
 	struct data_lcore *data;
 	struct rte_ring *requests, *replies;
 	struct port port;
@@ -62,7 +62,7 @@ struct bench {
 	uint64_t loads;           /* so far */
 	_Atomic unsigned running; /* generators, or lcores that move the cache line */
 	uint64_t line_cycles;
-	_Alignas(2 * RTE_CACHE_LINE_SIZE) _Atomic unsigned line_moves;
+	alignas(2 * RTE_CACHE_LINE_SIZE) _Atomic unsigned line_moves;
 };
 
 struct totals {          /* of all data lcores */
@@ -342,7 +342,7 @@ main(int argc, char **argv)
 	char error[BENCH_ERROR_MAX], request[REQUEST_MAX];
 	need(eal_start(argc, argv, &lcores, error) >= 0, error);
 	rte_openlog_stream(stderr); /* standard output is for the answers */
-	struct bench *b = rte_zmalloc("bench", sizeof(*b), _Alignof(struct bench));
+	struct bench *b = rte_zmalloc("bench", sizeof(*b), alignof(struct bench));
 	need(b != NULL, "no memory");
 	b->lcores = lcores;
 	start_node(b);

@@ -2,7 +2,6 @@
  *
  * Exit status: 0 linearizable, 1 a violation, 2 the file cannot be read or is malformed.
  */
-#include <stdbool.h>
 #include <stdio.h>
 #include <stdlib.h>
 

@@ -1,6 +1,5 @@
 /* tests/history/operation.h - one line of a history, parsed. */
 #pragma once
-#include <stdbool.h>
 #include <stddef.h>
 #include <stdint.h>
 

@@ -1,6 +1,5 @@
 /* tests/history/test_history.c - an example of each violation, and a comparison with an exhaustive
  * search on random histories. */
-#include <stdbool.h>
 #include <stdlib.h>
 #include <string.h>
 

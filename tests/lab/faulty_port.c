@@ -13,14 +13,13 @@
 #include <errno.h>
 #include <fcntl.h>
 #include <pthread.h>
-#include <stdbool.h>
 #include <stdlib.h>
 #include <unistd.h>
 
 #include <rte_bus.h>
 #include <rte_ethdev.h>
 
-#define REAL(name) ((__typeof__(&(name)))dlsym(RTLD_NEXT, #name))
+#define REAL(name) ((typeof(&(name)))dlsym(RTLD_NEXT, #name))
 #define POLL_US    10000
 
 #pragma weak rte_eth_fp_ops /* stock servers beside the node load this library too */

@@ -1,7 +1,6 @@
 /* tests/pkt/script.h - the lines of script files, without comments and indentation. */
 #pragma once
 #include <ctype.h>
-#include <stdbool.h>
 #include <stdio.h>
 #include <string.h>
 

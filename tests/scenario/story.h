@@ -1,7 +1,6 @@
 /* tests/scenario/story.h - a simulated cluster and the commands that a script can give it
  * (README.md lists them). */
 #pragma once
-#include <stdbool.h>
 #include <stddef.h>
 
 struct world;

@@ -1,7 +1,6 @@
 /* tests/sim/eal.h - an EAL for simulators, without hugepages, cards or files. */
 #pragma once
 #include <sched.h>
-#include <stdbool.h>
 #include <stdio.h>
 
 #include <rte_eal.h>

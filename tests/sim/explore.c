@@ -114,7 +114,7 @@ static bool take_step(struct step step);
 static void must_end(void);
 
 /* Repeats the steps that led here and prints them. */
-static _Noreturn void
+[[noreturn]] static void
 violate(const char *what)
 {
 	printf("%s: %s%s\n", scene->name, what, telling ? "" : ", after");

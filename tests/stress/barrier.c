@@ -29,11 +29,11 @@
 #define TURNS_MAX 100000000ul
 
 struct own {
-	_Alignas(64) uint64_t turns; /* written by its lcore between meetings, and by actors */
-	uint64_t given;              /* by actors, as the lcore has found it */
-	bool half;                   /* its lcore is in the middle of a turn */
-	_Atomic unsigned acts;       /* of this lcore */
-	unsigned seen[LCORES + 1];   /* others' acts, since it waits for its own */
+	alignas(64) uint64_t turns; /* written by its lcore between meetings, and by actors */
+	uint64_t given;             /* by actors, as the lcore has found it */
+	bool half;                  /* its lcore is in the middle of a turn */
+	_Atomic unsigned acts;      /* of this lcore */
+	unsigned seen[LCORES + 1];  /* others' acts, since it waits for its own */
 };
 
 struct run {

@@ -42,7 +42,7 @@ static const struct setting {
 
 /* A reply's sink is called by whichever lcore writes the reply. */
 /* NOLINTNEXTLINE(cppcoreguidelines-avoid-non-const-global-variables) */
-static _Thread_local struct lcore *this_lcore;
+static thread_local struct lcore *this_lcore;
 
 /* ---- replies ---- */
 

@@ -24,7 +24,7 @@ static size_t len;
 static uint64_t
 uneven_ticks(void)
 {
-	static _Thread_local uint64_t readings;
+	static thread_local uint64_t readings;
 	readings++;
 	return readings + readings / 32 * 500;
 }

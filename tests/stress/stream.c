@@ -46,7 +46,7 @@ struct record {
 static void
 begin_stream(struct stream *stream)
 {
-	static _Alignas(64) uint8_t own[OWN * SEGMENT];
+	static alignas(64) uint8_t own[OWN * SEGMENT];
 	void *more = mmap(NULL, ON_DEMAND * SEGMENT, PROT_READ | PROT_WRITE,
 			  MAP_PRIVATE | MAP_ANONYMOUS, -1, 0);
 	THREADS_CHECK(more != MAP_FAILED);

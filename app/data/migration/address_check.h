@@ -3,7 +3,6 @@
  * address"). After the loss of a host, its link can seem up while another server has the address.
  */
 #pragma once
-#include <stdbool.h>
 #include <stdint.h>
 
 #include "app/data/stream/peers.h"

@@ -2,7 +2,6 @@
  * these checks. A function that fails has written the stock server's error to w. The code is
  * pure. */
 #pragma once
-#include <stdbool.h>
 #include <stdint.h>
 
 #include "app/data/migration/ranges.h"

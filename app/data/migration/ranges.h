@@ -1,7 +1,6 @@
 /* app/data/migration/ranges.h - lists of slot ranges, and how the commands of both protocols name
  * them. The code is pure. */
 #pragma once
-#include <stdbool.h>
 #include <stdint.h>
 
 #include "proto/base/limits.h"

@@ -1,7 +1,6 @@
 /* app/data/migration/trim.h - deletes the keys of some slots in all databases, a few at a time.
  * Replicas and the append-only file get a DEL for each. The code is pure. */
 #pragma once
-#include <stdbool.h>
 #include <stdint.h>
 
 #include "proto/bus/msg.h"

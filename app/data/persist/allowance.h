@@ -12,7 +12,6 @@
  *   pages, and the half of the overdraft that snapshots may use.
  */
 #pragma once
-#include <stdbool.h>
 #include <stdint.h>
 
 #define ALLOWANCE_LEAST     (UINT64_C(4) << 20)

@@ -8,7 +8,6 @@
  * Data lcore 1 calls the function.
  */
 #pragma once
-#include <stdbool.h>
 #include <stdint.h>
 
 #include "proto/bus/msg.h"

@@ -19,8 +19,6 @@
  * Data lcore 1 calls the functions, or the actor of a barrier.
  */
 #pragma once
-#include <stdbool.h>
-
 #include "app/data/persist/shard_slots.h"
 #include "app/sys/threads/disk.h"
 

@@ -14,7 +14,6 @@
  * A node has one: the files at start, later the snapshot of a primary (sync_file.c).
  */
 #pragma once
-#include <stdbool.h>
 #include <stddef.h>
 #include <stdint.h>
 

@@ -5,7 +5,6 @@
  * and the work pauses until that deadline has passed.
  */
 #pragma once
-#include <stdbool.h>
 #include <stdint.h>
 
 /* Time that was spent waiting beyond the deadline counts for the next keys, up to this much. */

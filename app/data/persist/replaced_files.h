@@ -11,7 +11,6 @@
  * Data lcore 1 calls the functions, or the actor of a barrier.
  */
 #pragma once
-#include <stdbool.h>
 #include <stdint.h>
 
 #include "app/data/persist/aof/aof_folder.h"

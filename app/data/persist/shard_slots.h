@@ -7,7 +7,6 @@
  * are arriving. Other servers and earlier releases ignore the field.
  */
 #pragma once
-#include <stdbool.h>
 #include <stddef.h>
 #include <stdint.h>
 

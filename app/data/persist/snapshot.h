@@ -2,7 +2,6 @@
  * explains how it is made. */
 #pragma once
 #include <stdatomic.h>
-#include <stdbool.h>
 #include <stddef.h>
 #include <stdint.h>
 

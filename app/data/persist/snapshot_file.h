@@ -9,7 +9,6 @@
  */
 #pragma once
 #include <errno.h>
-#include <stdbool.h>
 #include <stdint.h>
 
 #include "app/data/persist/rdb/rdb_compress.h"

@@ -8,7 +8,6 @@
  * so none is lost. Unless a function says otherwise, call it inside a barrier.
  */
 #pragma once
-#include <stdbool.h>
 #include <stdint.h>
 
 #include "app/data/repl/primary/replicas.h"

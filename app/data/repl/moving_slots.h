@@ -20,7 +20,6 @@
  * Functions that change something run inside a barrier.
  */
 #pragma once
-#include <stdbool.h>
 #include <stddef.h>
 #include <stdint.h>
 

@@ -12,7 +12,7 @@
 
 #define FILE_READER REPL_REPLICAS_MAX /* the stream's reader after those of the replicas */
 
-_Static_assert(RECORD_SIZE_MAX < AOF_RECORD_MAX, "the encoder copies records into the file");
+static_assert(RECORD_SIZE_MAX < AOF_RECORD_MAX, "the encoder copies records into the file");
 
 /* ---- the stream ---- */
 

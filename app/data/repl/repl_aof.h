@@ -2,7 +2,6 @@
  * (app/data/persist/aof/aof.h): the stream for its writer, the commands of its files, and
  * WAITAOF. */
 #pragma once
-#include <stdbool.h>
 #include <stdint.h>
 
 #include "app/data/persist/aof/aof.h"

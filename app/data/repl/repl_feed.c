@@ -7,7 +7,7 @@
 #include "app/db/exec/table/command_row.h"
 #include "proto/base/assert.h"
 
-_Static_assert(STREAM_MARKS == NEWER_KINDS, "a mark follows the last transaction with its kind");
+static_assert(STREAM_MARKS == NEWER_KINDS, "a mark follows the last transaction with its kind");
 
 static void
 forget_history(struct repl_lcore *l)

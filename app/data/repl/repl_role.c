@@ -162,7 +162,7 @@ repl_follow(struct repl *repl)
 	change.promotions += repl->role == REPL_REPLICA && port == 0;
 	change.is_replica = port != 0;
 	change.port = port;
-	_Static_assert(sizeof(change.host) == sizeof(config->replicaof_host), "it is copied");
+	static_assert(sizeof(change.host) == sizeof(config->replicaof_host), "it is copied");
 	memcpy(change.host, config->replicaof_host, sizeof(change.host));
 	repl_facts_ask_role(repl->facts, &change);
 	idle_wake(&repl->idles[0]);

@@ -10,7 +10,6 @@
  * All functions run inside a barrier, unless they say otherwise.
  */
 #pragma once
-#include <stdbool.h>
 #include <stdint.h>
 
 #include "app/data/repl/moving_slots.h"

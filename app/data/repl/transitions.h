@@ -12,8 +12,6 @@
  *                   any --> FREE: it has gone, or was cut off
  */
 #pragma once
-#include <stdbool.h>
-
 #include "app/data/repl/primary/replicas.h"
 
 /* The states of the link to our primary. */

@@ -24,7 +24,6 @@
  * repl_facts.h.
  */
 #pragma once
-#include <stdbool.h>
 #include <stdint.h>
 
 enum dataset_state {

@@ -39,7 +39,7 @@ describe(const struct cluster *c, const struct node *n, bool other_port, struct 
 void
 peers_follow(struct peers *peers, const struct cluster *c, bool other_port)
 {
-	_Static_assert(PEER_NONE == NODE_NONE, "node.primary is copied");
+	static_assert(PEER_NONE == NODE_NONE, "node.primary is copied");
 	uint32_t count = c->high < SLOT_TABLE_NODES ? c->high : SLOT_TABLE_NODES;
 	uint64_t version = c->version + c->agreements;
 	if (peers->view_version == version && peers->other_port == other_port &&

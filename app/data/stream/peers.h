@@ -5,7 +5,6 @@
  */
 #pragma once
 #include <stdatomic.h>
-#include <stdbool.h>
 #include <stdint.h>
 
 #include "app/db/store/slot_table.h"
@@ -17,7 +16,7 @@
 struct cluster;
 
 struct peer {
-	_Alignas(uint64_t) struct node_id id;
+	alignas(uint64_t) struct node_id id;
 	struct node_id shard; /* all zero: not known */
 	uint64_t config_epoch;
 	uint64_t term;       /* with sync-replication it orders the primaries of a shard */

@@ -20,7 +20,6 @@
  */
 #pragma once
 #include <stdatomic.h>
-#include <stdbool.h>
 #include <stdint.h>
 
 #include "app/sys/threads/idle.h"
@@ -39,11 +38,11 @@ struct reply_fences {
 	struct idle *idles; /* of the data lcores */
 	void (*wake_disk)(void *disk);
 	void *disk;
-	_Alignas(64) _Atomic uint64_t durable, written;
-	_Alignas(64) _Atomic uint64_t committed;
+	alignas(64) _Atomic uint64_t durable, written;
+	alignas(64) _Atomic uint64_t committed;
 	/* With FENCE_COMMITTED: no other node serves our slots before this monotonic time. */
 	_Atomic uint64_t lease_until_us;
-	_Alignas(64) _Atomic uint32_t waiting; /* bit i: data lcore i, from 1, holds replies */
+	alignas(64) _Atomic uint32_t waiting; /* bit i: data lcore i, from 1, holds replies */
 	/* A hint that the last replies that had to wait were for the same few clients. Wake-ups
 	 * then limit their rate, so the file's writer and the lcores poll for each other. */
 	_Atomic bool few_wait;

@@ -6,7 +6,6 @@
  * change begins as a copy of the last one, and a count that has grown calls for its action.
  */
 #pragma once
-#include <stdbool.h>
 #include <stdint.h>
 
 #include "cluster/election/history_stamp.h"
@@ -15,9 +14,9 @@
 #define ROLE_HOST_MAX 256
 
 struct role_change {
-	_Alignas(uint64_t) uint32_t number; /* from 1 */
-	uint32_t promotions;                /* a new history begins */
-	uint32_t shard_moves;               /* our keys are not of the new primary's history */
+	alignas(uint64_t) uint32_t number; /* from 1 */
+	uint32_t promotions;               /* a new history begins */
+	uint32_t shard_moves;              /* our keys are not of the new primary's history */
 	uint32_t resets;            /* all keys are deleted, as for CLUSTER RESET of a replica */
 	struct history_stamp stamp; /* for the ids that a cluster primary draws */
 	bool is_replica;

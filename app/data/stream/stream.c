@@ -20,7 +20,7 @@
 #define BLOCKS_SPARE 4u
 #define SPINS_MAX    200u /* polls of another lcore between two sleeps */
 
-_Static_assert(STREAM_SEGMENTS_MAX <= 1u << BLOCK_BITS, "a place has room for a block's number");
+static_assert(STREAM_SEGMENTS_MAX <= 1u << BLOCK_BITS, "a place has room for a block's number");
 
 static void
 set_bit(_Atomic uint64_t *words, uint32_t bit)

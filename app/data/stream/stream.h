@@ -27,7 +27,6 @@
  */
 #pragma once
 #include <stdatomic.h>
-#include <stdbool.h>
 #include <stddef.h>
 #include <stdint.h>
 
@@ -64,19 +63,19 @@ struct stream {
 	void *borrower; /* of stream_lend(), or NULL */
 	/* Positions count from the start of the process and never fall. An
 	 * offset is a position and shift. */
-	_Alignas(64) _Atomic uint64_t end;
-	_Alignas(64) _Atomic uint64_t first; /* where the current history begins */
+	alignas(64) _Atomic uint64_t end;
+	alignas(64) _Atomic uint64_t first; /* where the current history begins */
 	_Atomic uint64_t shift;
 	_Atomic uint64_t oldest;  /* the oldest segment that still has its memory */
 	_Atomic uint32_t writers; /* a bit for each lcore that has ever begun to append */
-	_Alignas(64) _Atomic uint64_t marks[STREAM_MARKS]; /* offsets: stream_mark() */
+	alignas(64) _Atomic uint64_t marks[STREAM_MARKS]; /* offsets: stream_mark() */
 	struct {
-		_Alignas(64) _Atomic uint64_t from; /* UINT64_MAX: not writing */
+		alignas(64) _Atomic uint64_t from; /* UINT64_MAX: not writing */
 	} writing[STREAM_LCORES_MAX];
 	struct {
-		_Alignas(64) _Atomic uint64_t from; /* UINT64_MAX: needs nothing */
+		alignas(64) _Atomic uint64_t from; /* UINT64_MAX: needs nothing */
 	} needs[STREAM_READERS_MAX];
-	_Alignas(64) _Atomic uint64_t places[STREAM_SEGMENTS_MAX]; /* by segment: stream.c */
+	alignas(64) _Atomic uint64_t places[STREAM_SEGMENTS_MAX]; /* by segment: stream.c */
 	_Atomic uint64_t free[STREAM_SEGMENTS_MAX / 64], written[STREAM_SEGMENTS_MAX / 64];
 	_Atomic uint32_t referenced; /* blocks that have references */
 	struct stream_block blocks[STREAM_SEGMENTS_MAX];

@@ -6,7 +6,6 @@
  * and a backlog that EAL cannot hold: CONFIG SET accepts any size, and the next start must too.
  */
 #pragma once
-#include <stdbool.h>
 #include <stddef.h>
 #include <stdint.h>
 

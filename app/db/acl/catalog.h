@@ -4,8 +4,6 @@
  * use a command's original name, whatever rename-command says.
  */
 #pragma once
-#include <stdbool.h>
-
 #include "proto/base/span.h"
 
 #define ACL_ROWS_MAX       640 /* a multiple of 64 */

@@ -5,7 +5,6 @@
  * Checks change nothing, so any number of threads may check one user.
  */
 #pragma once
-#include <stdbool.h>
 #include <stdint.h>
 
 #include "app/db/acl/user.h"

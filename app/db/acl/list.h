@@ -1,6 +1,5 @@
 /* app/db/acl/list.h - lists of byte strings, texts that grow, and splitting into words. */
 #pragma once
-#include <stdbool.h>
 #include <stddef.h>
 #include <stdint.h>
 

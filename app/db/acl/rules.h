@@ -7,8 +7,6 @@
  * read again (describe.h).
  */
 #pragma once
-#include <stdbool.h>
-
 #include "app/db/acl/user.h"
 
 enum acl_error {

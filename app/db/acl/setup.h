@@ -8,7 +8,6 @@
  * The same functions check a configuration before the node starts. The caller does the I/O.
  */
 #pragma once
-#include <stdbool.h>
 #include <stdint.h>
 
 #include "app/db/acl/rules.h"

@@ -5,7 +5,6 @@
  * (rules.h), which then replaces it. All memory of a user comes from one allocator.
  */
 #pragma once
-#include <stdbool.h>
 #include <stdint.h>
 
 #include "app/db/acl/catalog.h"

@@ -1,6 +1,5 @@
 /* app/db/acl/users.h - the users of a node, sorted by name. */
 #pragma once
-#include <stdbool.h>
 #include <stddef.h>
 
 #include "app/db/acl/user.h"

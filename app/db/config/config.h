@@ -15,7 +15,6 @@
  *   earlier one. CONFIG SET checks at once.
  */
 #pragma once
-#include <stdbool.h>
 #include <stddef.h>
 #include <stdint.h>
 

@@ -4,7 +4,6 @@
  * command table.
  */
 #pragma once
-#include <stdbool.h>
 #include <stddef.h>
 
 #include "app/db/config/config_values.h"

@@ -6,7 +6,6 @@
  * behind the last include. A dir line in front of an include stays, as the include needs it.
  */
 #include <inttypes.h>
-#include <stdbool.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>

@@ -2,6 +2,7 @@
 #include <ctype.h>
 #include <errno.h>
 #include <inttypes.h>
+#include <stdckdint.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
@@ -40,7 +41,7 @@ config_parse_memory(const char *text, int64_t *value)
 		return false;
 	for (size_t i = 0; i < sizeof(units) / sizeof(units[0]); i++)
 		if (strcasecmp(end, units[i].unit) == 0)
-			return !__builtin_mul_overflow(n, units[i].factor, value);
+			return !ckd_mul(value, n, units[i].factor);
 	return false;
 }
 

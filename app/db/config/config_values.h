@@ -1,6 +1,5 @@
 /* app/db/config/config_values.h - the values of all directives. config.h sets and shows them. */
 #pragma once
-#include <stdbool.h>
 #include <stddef.h>
 #include <stdint.h>
 

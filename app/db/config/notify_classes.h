@@ -2,7 +2,6 @@
  * them by letters.
  */
 #pragma once
-#include <stdbool.h>
 #include <stdint.h>
 
 /* These are in the order in which CONFIG GET shows their letters. */

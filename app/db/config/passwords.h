@@ -4,8 +4,6 @@
  * masterauth=WORD, on a line of its own, or after an unquoted space.
  */
 #pragma once
-#include <stdbool.h>
-
 #include "proto/base/span.h"
 
 #define PASSWORD_REDACTED "(redacted)"

@@ -1,7 +1,6 @@
 /* app/db/config/proc_title.h - what ps shows of the process: proc-title-template with its variables
  * filled in. */
 #pragma once
-#include <stdbool.h>
 #include <stddef.h>
 
 struct config;

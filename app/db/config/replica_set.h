@@ -4,7 +4,6 @@
  *     replica-set shop 192.0.2.11:6379 [2001:db8::12]:6379 db3.example.org:6379
  */
 #pragma once
-#include <stdbool.h>
 #include <stddef.h>
 #include <stdint.h>
 

@@ -1,7 +1,6 @@
 /* app/db/config/save_points.h - the directive save: after how long, and how many changes, a file is
  * due. */
 #pragma once
-#include <stdbool.h>
 #include <stddef.h>
 #include <stdint.h>
 

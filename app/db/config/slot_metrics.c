@@ -1,7 +1,6 @@
 /* app/db/config/slot_metrics.c - the words of cluster-slot-stats-enabled. */
 #include "app/db/config/slot_metrics.h"
 
-#include <stdbool.h>
 #include <string.h>
 #include <strings.h>
 

@@ -1,7 +1,6 @@
 /* app/db/config/tls_values.h - the directives that decide how a TLS handshake goes. An empty text
  * means that the directive is not set. */
 #pragma once
-#include <stdbool.h>
 #include <stdint.h>
 
 #define TLS_TEXT_MAX    256 /* a path or a passphrase, with its zero */

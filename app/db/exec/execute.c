@@ -22,7 +22,7 @@ static bool
 nowhere_room(struct resp_writer *w, size_t need)
 {
 	/* With only unaligned thread-local data, mold 1.10 may link a broken program. */
-	static _Thread_local _Alignas(64) uint8_t bin[RESP_ROOM_MAX];
+	static thread_local alignas(64) uint8_t bin[RESP_ROOM_MAX];
 	(void)need;
 	w->at = bin;
 	w->end = bin + sizeof(bin);

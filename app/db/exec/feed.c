@@ -363,7 +363,7 @@ wrap(struct server *server, const struct feed_words *words, struct span key)
 {
 	struct feed *f = &server->feed;
 	const struct span head[] = {SPAN("EVAL"), SPAN(WRAPPER_SCRIPT), SPAN("1"), key};
-	_Static_assert(sizeof(head) / sizeof(head[0]) == WRAPPER_ARGS - 1, "the header follows");
+	static_assert(sizeof(head) / sizeof(head[0]) == WRAPPER_ARGS - 1, "the header follows");
 	char count[NUMBER_SIZE_MAX];
 	size_t end = f->len;
 	if (!reserve(server, 2 * (size_of(head, WRAPPER_ARGS - 1) + 2 * (size_t)HEADER_SIZE)))

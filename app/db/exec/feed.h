@@ -20,7 +20,6 @@
  * its primary's stream byte for byte.
  */
 #pragma once
-#include <stdbool.h>
 #include <stddef.h>
 #include <stdint.h>
 

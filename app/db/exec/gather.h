@@ -10,7 +10,6 @@
  *   itself: there is only one, or all stand still (inside MULTI, for a script).
  */
 #pragma once
-#include <stdbool.h>
 #include <stddef.h>
 #include <stdint.h>
 

@@ -1,6 +1,7 @@
 /* app/db/exec/handler.c - the helpers of command handlers. */
 #include "app/db/exec/handler.h"
 
+#include <stdckdint.h>
 #include <string.h>
 #include <strings.h>
 
@@ -174,9 +175,9 @@ take_expiry(struct server *server, const struct call *call, struct span word, un
 	int64_t value;
 	if (!take_integer(word, &value, w))
 		return false;
-	bool overflow = (form & EXPIRY_SECONDS) && __builtin_mul_overflow(value, 1000, &value);
+	bool overflow = (form & EXPIRY_SECONDS) && ckd_mul(&value, value, 1000);
 	if ((form & EXPIRY_ABSOLUTE) == 0 && !overflow)
-		overflow = __builtin_add_overflow(value, (int64_t)server->wall_ms, &value);
+		overflow = ckd_add(&value, value, (int64_t)server->wall_ms);
 	if (overflow) {
 		resp_errorf(w, "ERR invalid expire time in '%s' command", call->command->name);
 		return false;

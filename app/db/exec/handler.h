@@ -1,7 +1,6 @@
 /* app/db/exec/handler.h - helpers for command handlers: parsing arguments, finding keys, common
  * replies. Handlers get it through command.h. */
 #pragma once
-#include <stdbool.h>
 #include <stddef.h>
 #include <stdint.h>
 

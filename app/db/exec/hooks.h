@@ -4,7 +4,6 @@
  * There is one table for each part of the node that answers. The hooks of a table get its owner.
  */
 #pragma once
-#include <stdbool.h>
 #include <stddef.h>
 #include <stdint.h>
 

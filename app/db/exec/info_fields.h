@@ -7,7 +7,6 @@
  *     INFO_ADD(t, fields);
  */
 #pragma once
-#include <stdbool.h>
 #include <stddef.h>
 #include <stdint.h>
 

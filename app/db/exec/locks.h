@@ -20,7 +20,6 @@
  *   script. app/db/store/keyspace_lock.h has the rules of a single lock.
  */
 #pragma once
-#include <stdbool.h>
 #include <stdint.h>
 
 struct call;

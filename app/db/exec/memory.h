@@ -50,7 +50,6 @@
  *   commands run between two ticks.
  */
 #pragma once
-#include <stdbool.h>
 #include <stddef.h>
 #include <stdint.h>
 

@@ -1,7 +1,6 @@
 /* app/db/exec/parts.h - what other folders may read and change of a server. struct server itself
  * is private. server.h includes this file. */
 #pragma once
-#include <stdbool.h>
 #include <stdint.h>
 
 struct call;

@@ -1,6 +1,5 @@
 /* app/db/exec/rdb_version.h - rdb-version-check for RESTORE and FUNCTION RESTORE. */
 #pragma once
-#include <stdbool.h>
 #include <stdint.h>
 
 struct server;

@@ -14,7 +14,6 @@
  *   stopped (app/sys/threads/ipc/barrier.h).
  */
 #pragma once
-#include <stdbool.h>
 #include <stddef.h>
 #include <stdint.h>
 

@@ -2,7 +2,6 @@
  * Other folders use the functions of server.h. Unless a comment says otherwise, only a server's own
  * lcore uses it, or the actor of a barrier. */
 #pragma once
-#include <stdbool.h>
 #include <stdint.h>
 
 #include "app/db/exec/admit/refusal.h"

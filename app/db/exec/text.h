@@ -5,7 +5,6 @@
  * A text from text_open() grows instead, and sets failed if there is no memory.
  */
 #pragma once
-#include <stdbool.h>
 #include <stddef.h>
 
 #include "proto/base/span.h"

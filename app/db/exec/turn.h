@@ -21,7 +21,6 @@
  *   on, or after twice the time of the command.
  */
 #pragma once
-#include <stdbool.h>
 #include <stdint.h>
 
 #define QUANTUM_US     10u

@@ -8,7 +8,6 @@
  * wrapper is a prefix of the command's own bytes. Pollis skips that prefix, and runs no script.
  */
 #pragma once
-#include <stdbool.h>
 #include <stdint.h>
 
 #include "proto/base/span.h"

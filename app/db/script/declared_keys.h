@@ -13,7 +13,6 @@
  */
 #pragma once
 #include <lua5.1/lua.h>
-#include <stdbool.h>
 
 #include "app/db/script/interpreter.h"
 

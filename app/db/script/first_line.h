@@ -1,6 +1,5 @@
 /* app/db/script/first_line.h - the line "#!lua name=value ..." that a text may begin with. */
 #pragma once
-#include <stdbool.h>
 #include <stddef.h>
 
 #include "proto/base/span.h"

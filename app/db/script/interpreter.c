@@ -55,7 +55,7 @@ struct oversized {
 static size_t
 block_size(size_t size)
 {
-	_Static_assert(sizeof(struct oversized) <= SPARE_SIZE(0), "fits in one step of sizes");
+	static_assert(sizeof(struct oversized) <= SPARE_SIZE(0), "fits in one step of sizes");
 	return (size + SPARE_SIZE(0) - 1) / SPARE_SIZE(0) * SPARE_SIZE(0);
 }
 

@@ -14,7 +14,6 @@
  * - No error of Lua leaves these functions: each one is a reply.
  */
 #pragma once
-#include <stdbool.h>
 #include <stddef.h>
 #include <stdint.h>
 

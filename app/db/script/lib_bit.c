@@ -1,6 +1,5 @@
 /* app/db/script/lib_bit.c - bit: Debian's lua-bitop, with a replacement for its tohex. */
 #include <lua5.1/lauxlib.h>
-#include <stdbool.h>
 #include <stdint.h>
 #include <string.h>
 

@@ -7,7 +7,6 @@
 #include <limits.h>
 #include <lua5.1/lauxlib.h>
 #include <math.h>
-#include <stdbool.h>
 #include <stdint.h>
 #include <stdio.h>
 #include <stdlib.h>

@@ -7,7 +7,6 @@
 #include <limits.h>
 #include <lua5.1/lauxlib.h>
 #include <math.h>
-#include <stdbool.h>
 #include <stdint.h>
 
 #include "app/db/script/libraries.h"
@@ -164,7 +163,7 @@ pack_top(struct lua_bytes *b, unsigned depth)
 			pack_table(b, depth);
 			break;
 		}
-		/* fall through */
+		[[fallthrough]];
 	default:
 		put(b, 0xc0, 0, 0);
 	}

@@ -3,7 +3,6 @@
  * Lua's own functions call libc for each byte. The locale is always "C", so these need not.
  */
 #include <lua5.1/lauxlib.h>
-#include <stdbool.h>
 #include <stdint.h>
 #include <string.h>
 

@@ -9,7 +9,6 @@
 #include <ctype.h>
 #include <limits.h>
 #include <lua5.1/lauxlib.h>
-#include <stdbool.h>
 #include <stdint.h>
 
 #include "app/db/script/libraries.h"

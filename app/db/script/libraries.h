@@ -6,7 +6,6 @@
  */
 #pragma once
 #include <lua5.1/lua.h>
-#include <stdbool.h>
 
 int script_open_cjson(lua_State *L);
 int script_open_cmsgpack(lua_State *L);

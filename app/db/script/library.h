@@ -10,7 +10,6 @@
  * Names of functions are found in any case, those of libraries as they are written.
  */
 #pragma once
-#include <stdbool.h>
 #include <stdint.h>
 
 #include "app/db/script/interpreter.h"

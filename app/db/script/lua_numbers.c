@@ -9,7 +9,7 @@
 
 #include "proto/base/decimal.h"
 
-_Static_assert(LUA_VERSION_NUM == 501, "struct value has the layout of Lua 5.1");
+static_assert(LUA_VERSION_NUM == 501, "struct value has the layout of Lua 5.1");
 
 #define LUA_PRECISION 14 /* LUA_NUMBER_FMT */
 

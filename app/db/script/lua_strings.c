@@ -17,7 +17,7 @@
 
 #include "proto/base/bytes.h"
 
-_Static_assert(LUA_VERSION_NUM == 501, "the structs below have the layout of Lua 5.1");
+static_assert(LUA_VERSION_NUM == 501, "the structs below have the layout of Lua 5.1");
 
 #define WHITES 3u /* the collector's two white bits, of which one is current */
 
@@ -128,7 +128,7 @@ find_or_add(lua_State *L, unsigned hash, const char *at, size_t len)
 struct string *
 intern_string(lua_State *L, const char *at, size_t len)
 {
-	static _Thread_local _Alignas(64) struct hint hints[1u << HINT_BITS];
+	static thread_local alignas(64) struct hint hints[1u << HINT_BITS];
 	if (len < HINT_LEN_MIN)
 		return find_or_add(L, hash_all(at, len), at, len);
 	const struct shared_state *g = ((struct thread_state *)L)->shared;

@@ -21,7 +21,7 @@ struct numbers { /* the texts of a call's first numeric arguments */
 	char texts[NUMBERS_ON_STACK][DOUBLE_TEXT_MAX];
 	unsigned count;
 };
-_Static_assert(DOUBLE_TEXT_MAX >= NUMBER_SIZE_MAX, "a text has room for both");
+static_assert(DOUBLE_TEXT_MAX >= NUMBER_SIZE_MAX, "a text has room for both");
 
 size_t
 number_for_command(lua_Number number, char text[DOUBLE_TEXT_MAX])

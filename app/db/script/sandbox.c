@@ -9,7 +9,6 @@
 #include <limits.h>
 #include <lua5.1/lauxlib.h>
 #include <lua5.1/lualib.h>
-#include <stdbool.h>
 #include <string.h>
 
 #include "app/db/script/interpreter_internal.h"

@@ -15,7 +15,7 @@
 static const char *const flag_names[] = {/* by bit */
 					 "no-writes", "allow-oom", "allow-stale", "no-cluster",
 					 "allow-cross-slot-keys"};
-_Static_assert(SCRIPT_UNFLAGGED == 1 << sizeof(flag_names) / sizeof(flag_names[0]), "one each");
+static_assert(SCRIPT_UNFLAGGED == 1 << sizeof(flag_names) / sizeof(flag_names[0]), "one each");
 
 unsigned
 script_flag_by_name(const char *name, size_t len)

@@ -16,7 +16,6 @@
  * type. Each addition is another way to differ from Lua.
  */
 #pragma once
-#include <stdbool.h>
 #include <stdint.h>
 
 #include "app/db/script/interpreter.h"

@@ -9,7 +9,6 @@
  * (lfu-log-factor, lfu-decay-time).
  */
 #pragma once
-#include <stdbool.h>
 #include <stdint.h>
 
 #include "proto/base/prng.h"

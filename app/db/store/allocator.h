@@ -13,7 +13,6 @@
  */
 #pragma once
 #include <stdatomic.h>
-#include <stdbool.h>
 #include <stddef.h>
 
 struct overdraft { /* a node has one; all figures are bytes */

@@ -1,8 +1,6 @@
 /* app/db/store/buffer.h - contiguous bytes that grow. The caller passes the same allocator each
  * time. A function that returns false has found no memory, and has changed nothing. */
 #pragma once
-#include <stdbool.h>
-
 #include "app/db/store/allocator.h"
 #include "proto/base/span.h"
 

@@ -75,7 +75,7 @@ struct collection {
 		struct collection *times; /* see collection_has_index(); maybe empty */
 	};
 };
-_Static_assert(offsetof(struct collection, scores) == 16, "small collections are counted in bytes");
+static_assert(offsetof(struct collection, scores) == 16, "small collections are counted in bytes");
 
 /* Returns whether it is a timed hash that is not small, and so has the field times. */
 static inline bool

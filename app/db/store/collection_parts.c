@@ -26,7 +26,7 @@ list_stream(struct stream_value *s, struct parts *p)
 	struct tree *trees[] = {&s->groups,         &s->consumers, &s->consumer_names,
 				&s->pending,        &s->owned,     &s->by_time,
 				&s->idmp.producers, &s->idmp.ids,  &s->idmp.order};
-	_Static_assert(sizeof(trees) < sizeof(p->trees), "they fit behind the entries");
+	static_assert(sizeof(trees) < sizeof(p->trees), "they fit behind the entries");
 	for (size_t i = 0; i < sizeof(trees) / sizeof(trees[0]); i++)
 		p->trees[p->count++] = trees[i];
 }

@@ -11,7 +11,6 @@
  * advance while memory is short.
  */
 #pragma once
-#include <stdbool.h>
 #include <stddef.h>
 #include <stdint.h>
 

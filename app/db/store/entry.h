@@ -14,7 +14,6 @@
  * as the entry is (keyspace_find()).
  */
 #pragma once
-#include <stdbool.h>
 #include <stddef.h>
 #include <stdint.h>
 #include <string.h>
@@ -51,8 +50,8 @@ struct entry {
 	uint32_t access;         /* access.h */
 	uint8_t bytes[];
 };
-_Static_assert(sizeof(struct entry) == 8, "bytes per key are counted");
-_Static_assert(ENTRY_INLINE_MAX < 1u << 13, "value_len holds it");
+static_assert(sizeof(struct entry) == 8, "bytes per key are counted");
+static_assert(ENTRY_INLINE_MAX < 1u << 13, "value_len holds it");
 
 struct blob {
 	_Atomic uint32_t references;

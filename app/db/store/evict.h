@@ -13,8 +13,6 @@
  *   small one are found.
  */
 #pragma once
-#include <stdbool.h>
-
 #include "app/db/store/access.h"
 #include "app/db/store/keyspace.h"
 

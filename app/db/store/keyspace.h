@@ -17,7 +17,6 @@
  * Times are Unix times in ms.
  */
 #pragma once
-#include <stdbool.h>
 #include <stddef.h>
 #include <stdint.h>
 

@@ -11,7 +11,6 @@
  * walk the keys of all databases.
  */
 #pragma once
-#include <stdbool.h>
 #include <stdint.h>
 
 struct keyspace;

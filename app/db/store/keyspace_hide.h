@@ -6,7 +6,6 @@
  * A slot is hidden in all databases, and stays so when they are flushed.
  */
 #pragma once
-#include <stdbool.h>
 #include <stdint.h>
 
 struct entry;

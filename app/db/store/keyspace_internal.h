@@ -26,7 +26,7 @@ struct bucket {
 	uint8_t count;                /* 0..7, or BUCKET_CHAINED: six entries and a chain */
 	uintptr_t at[BUCKET_ENTRIES]; /* see link_to() */
 };
-_Static_assert(sizeof(struct bucket) == 64, "one cache line");
+static_assert(sizeof(struct bucket) == 64, "one cache line");
 
 /* The bits of table.state. Only the holder of the lock changes them, except STATE_WANTED. In
  * databases other than 0 only the version is used. */
@@ -35,7 +35,7 @@ _Static_assert(sizeof(struct bucket) == 64, "one cache line");
 #define STATE_WANTED   0x20u /* others leave the lock to a caller that has waited for long */
 #define STATE_LISTENED 0x40u /* keyspace_set_listeners() */
 #define STATE_CHANGING 0x80u /* the lowest bit of a version: buckets are being changed */
-_Static_assert(KEYSPACE_VIEWS_MAX < STATE_RESERVED, "every view can hold a lock");
+static_assert(KEYSPACE_VIEWS_MAX < STATE_RESERVED, "every view can hold a lock");
 
 /* ARRAY_MAX buckets of a large table. Active expiry skips a segment in which nothing is due, so its
  * cost does not grow with the lasting keys of a hash tag. */
@@ -56,7 +56,7 @@ struct table {
 	uint32_t level : 32 - CAPACITY_BITS;
 	_Atomic uint32_t state;
 };
-_Static_assert(sizeof(struct table) == 32, "two to a cache line, none across");
+static_assert(sizeof(struct table) == 32, "two to a cache line, none across");
 
 struct guard; /* keyspace_guard.c */
 struct database_guard;

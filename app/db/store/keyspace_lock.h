@@ -11,7 +11,6 @@
  *   is exclusive. There every attempt succeeds, and every slot counts as held.
  */
 #pragma once
-#include <stdbool.h>
 #include <stdint.h>
 
 #include "proto/base/limits.h"

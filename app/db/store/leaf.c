@@ -15,11 +15,11 @@
 #define BLOB_PREFETCH_MAX 512u /* bytes; the hardware prefetches the rest of a longer one */
 #define INLINE_COMPARED   16u  /* bytes of two names; most differ within them */
 
-_Static_assert(ITEM_INLINE_MAX < LEAF_BLOB, "a length is one byte");
-_Static_assert(sizeof(struct tree_node) +
-			       LEAF_ITEMS_MIN * (size_t)(8 + 2 + 2 * (1 + ITEM_INLINE_MAX)) <=
-		       LEAF_MAX,
-	       "any LEAF_ITEMS_MIN items must fit in a leaf");
+static_assert(ITEM_INLINE_MAX < LEAF_BLOB, "a length is one byte");
+static_assert(sizeof(struct tree_node) +
+			      LEAF_ITEMS_MIN * (size_t)(8 + 2 + 2 * (1 + ITEM_INLINE_MAX)) <=
+		      LEAF_MAX,
+	      "any LEAF_ITEMS_MIN items must fit in a leaf");
 
 int
 name_compare(struct span a, struct span b)

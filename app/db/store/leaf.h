@@ -20,7 +20,6 @@
  * A leaf is also a node of a tree (tree.h), which counts its references.
  */
 #pragma once
-#include <stdbool.h>
 #include <stddef.h>
 #include <stdint.h>
 
@@ -79,8 +78,8 @@ struct tree_node {
 	uint8_t place_size;
 	uint8_t bytes[];
 };
-_Static_assert(sizeof(struct tree_node) == 16, "small collections are counted in bytes");
-_Static_assert(offsetof(struct tree_node, bytes) == 16, "children are aligned");
+static_assert(sizeof(struct tree_node) == 16, "small collections are counted in bytes");
+static_assert(offsetof(struct tree_node, bytes) == 16, "children are aligned");
 
 /* Returns how many length bytes a place has: one for each text of an item. */
 static inline unsigned

@@ -10,7 +10,7 @@
 
 #include "app/db/store/name_secret.h"
 
-_Static_assert(sizeof(struct name_secret) >= XXH3_SECRET_SIZE_MIN, "XXH3 reads that many bytes");
+static_assert(sizeof(struct name_secret) >= XXH3_SECRET_SIZE_MIN, "XXH3 reads that many bytes");
 
 static inline uint64_t
 name_hash(const struct name_secret *secret, const void *name, size_t len)

@@ -10,7 +10,6 @@
  */
 #pragma once
 #include <stdatomic.h>
-#include <stdbool.h>
 #include <stdint.h>
 
 /* The value of each is what it adds to the count. */

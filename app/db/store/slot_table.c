@@ -6,8 +6,8 @@
 
 #define MAGIC 0x706f6c6c69732d73ull /* "pollis-s" */
 
-_Static_assert(sizeof(struct slot_endpoint) == 8 + SLOT_ENDPOINT_MAX, "bump the layout version");
-_Static_assert(SLOT_ENDPOINT_MAX % 8 == 0, "read as words");
+static_assert(sizeof(struct slot_endpoint) == 8 + SLOT_ENDPOINT_MAX, "bump the layout version");
+static_assert(SLOT_ENDPOINT_MAX % 8 == 0, "read as words");
 
 size_t
 slot_table_size(void)
@@ -19,7 +19,7 @@ static bool
 fits(const void *mem, size_t size)
 {
 	return mem != NULL && size >= sizeof(struct slot_table) &&
-	       (uintptr_t)mem % _Alignof(struct slot_table) == 0;
+	       (uintptr_t)mem % alignof(struct slot_table) == 0;
 }
 
 struct slot_table *

@@ -12,7 +12,6 @@
  */
 #pragma once
 #include <stdatomic.h>
-#include <stdbool.h>
 #include <stddef.h>
 #include <stdint.h>
 
@@ -65,10 +64,10 @@ struct slot_table {
 	uint64_t magic;
 	uint32_t layout_version;
 	_Atomic uint32_t generation; /* bumped after each batch of changes */
-	_Alignas(64) _Atomic uint32_t mode;
+	alignas(64) _Atomic uint32_t mode;
 	_Atomic uint32_t primary;    /* replica: node index of our primary */
 	_Atomic uint64_t lost_at_us; /* when a slot of ours last went to another node; 0: never */
-	_Alignas(64) _Atomic uint32_t words[SLOT_COUNT];
+	alignas(64) _Atomic uint32_t words[SLOT_COUNT];
 	struct slot_endpoint endpoints[SLOT_TABLE_NODES];
 	_Atomic uint32_t lcore_ports[SLOT_TABLE_NODES];
 	_Atomic uint16_t tls_ports[SLOT_TABLE_NODES];

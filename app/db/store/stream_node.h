@@ -11,7 +11,6 @@
  * marked and keep their place until the node is removed as a whole.
  */
 #pragma once
-#include <stdbool.h>
 #include <stdint.h>
 
 #include "app/db/store/allocator.h"

@@ -34,7 +34,7 @@ struct tree {
 	uint64_t count : 48;
 	struct shape shape;
 } __attribute__((packed));
-_Static_assert(sizeof(struct tree) == 15, "leaves its owner a byte");
+static_assert(sizeof(struct tree) == 15, "leaves its owner a byte");
 
 struct tree_cursor {
 	unsigned levels;

@@ -12,7 +12,7 @@ struct tree_filler {
 	struct allocator *allocator;
 	struct tree *tree;
 	uint64_t rank; /* of the next leaf's first item */
-	_Alignas(struct tree_node) uint8_t leaf[LEAF_MAX];
+	alignas(struct tree_node) uint8_t leaf[LEAF_MAX];
 };
 
 /* The items go to this rank, which is 0 or the tree's count. */

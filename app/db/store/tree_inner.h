@@ -34,8 +34,8 @@ inner_size(unsigned room)
 {
 	return sizeof(struct tree_node) + room * sizeof(struct child);
 }
-_Static_assert(sizeof(struct tree_node) + TREE_CHILDREN_MAX * sizeof(struct child) <= LEAF_MAX,
-	       "no node may be larger than LEAF_MAX");
+static_assert(sizeof(struct tree_node) + TREE_CHILDREN_MAX * sizeof(struct child) <= LEAF_MAX,
+	      "no node may be larger than LEAF_MAX");
 
 static inline void
 stand_at(struct tree_cursor *c, struct tree_node *leaf, unsigned index)

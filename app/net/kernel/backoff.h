@@ -5,7 +5,6 @@
  * end a connection whose peer merely does not read.
  */
 #pragma once
-#include <stdbool.h>
 #include <stdint.h>
 
 #define BACKOFF_CHECK_US 100000

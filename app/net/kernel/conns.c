@@ -56,7 +56,7 @@ struct kernel_conns {
 	struct socket_table table;
 	struct notes *notes;
 	_Atomic bool *is_announced;
-	_Alignas(RTE_CACHE_LINE_SIZE) uint8_t input[KERNEL_READ_MAX];
+	alignas(RTE_CACHE_LINE_SIZE) uint8_t input[KERNEL_READ_MAX];
 };
 
 static struct kernel_conns *

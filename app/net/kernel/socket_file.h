@@ -1,6 +1,5 @@
 /* app/net/kernel/socket_file.h - a listening Unix socket and its name in the file system. */
 #pragma once
-#include <stdbool.h>
 #include <stddef.h>
 #include <sys/types.h>
 #include <sys/un.h>

@@ -23,7 +23,7 @@
 #define UNUSED_US    100000
 #define BUSY_TURN_US 10
 
-_Static_assert(SOCKET_LISTENERS_MAX < 64, "each has a bit");
+static_assert(SOCKET_LISTENERS_MAX < 64, "each has a bit");
 
 /* ---- descriptors ---- */
 

@@ -1,6 +1,5 @@
 /* app/net/kernel/tcp_socket.h - the system calls for the kernel's TCP sockets. No socket blocks. */
 #pragma once
-#include <stdbool.h>
 #include <stdint.h>
 
 #include "app/sys/threads/socket_address.h"

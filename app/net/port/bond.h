@@ -3,7 +3,6 @@
  * The driver is a plug-in that may not be installed, so none of its own functions is called.
  */
 #pragma once
-#include <stdbool.h>
 #include <stdint.h>
 
 #define BOND_MEMBERS_MAX 8

@@ -1,7 +1,6 @@
 /* app/net/port/inherit.h - the port of a node that has ended, perhaps in the middle of a burst.
  * Only the keeper uses it (app/node/keeper/keeper_steps.h). It receives with port_rx(). */
 #pragma once
-#include <stdbool.h>
 #include <stdint.h>
 
 struct port;

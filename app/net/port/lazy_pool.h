@@ -5,7 +5,6 @@
  * It takes no lock. The spare keeper can read its mbufs, but no device can.
  */
 #pragma once
-#include <stdbool.h>
 #include <stdint.h>
 
 struct rte_mempool;

@@ -27,8 +27,8 @@ struct xdp;
 struct xdp_settings;
 
 struct port_queue {
-	_Alignas(64) _Atomic uint32_t backlog_count; /* written by the lcore that uses the queue */
-	_Atomic uint64_t tx_lost;                    /* written by the same lcore */
+	alignas(64) _Atomic uint32_t backlog_count; /* written by the lcore that uses the queue */
+	_Atomic uint64_t tx_lost;                   /* written by the same lcore */
 	_Atomic uint64_t offers, taken; /* attempts to send the backlog, and frames sent in them */
 	uint64_t lacp_at; /* ticks: when the bond's driver next gets a turn to send LACPDUs */
 	bool gets_long;   /* net_vhost: the last burst had mostly long frames */

@@ -6,7 +6,6 @@
  * Every property of a device is an argument, so tests can simulate any device.
  */
 #pragma once
-#include <stdbool.h>
 #include <stdint.h>
 
 #include "proto/base/address.h"

@@ -12,7 +12,7 @@
 #include "app/net/port/xdp/xdp.h"
 #include "app/sys/threads/log.h"
 
-_Static_assert(PORT_QUEUES_MAX <= XDP_PORT_QUEUES_MAX && PORT_ERROR_MAX >= XDP_ERROR_MAX, "sizes");
+static_assert(PORT_QUEUES_MAX <= XDP_PORT_QUEUES_MAX && PORT_ERROR_MAX >= XDP_ERROR_MAX, "sizes");
 
 static uint16_t
 receive(struct port *port, uint16_t queue, struct rte_mbuf **frames, uint16_t max)

@@ -8,7 +8,6 @@
 #pragma once
 #include <pthread.h>
 #include <stdatomic.h>
-#include <stdbool.h>
 #include <stdint.h>
 
 #include "app/net/port/bond.h"

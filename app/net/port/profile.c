@@ -201,7 +201,7 @@ static const struct row rows[] = {
 };
 
 #define ROW_COUNT (sizeof(rows) / sizeof(rows[0]))
-_Static_assert(ROW_COUNT <= 32, "a bit each in profile_parse()");
+static_assert(ROW_COUNT <= 32, "a bit each in profile_parse()");
 
 void
 profile_default(struct profile *profile, const char *driver)

@@ -13,7 +13,6 @@
  * The syntax is redis.conf's: one directive per line, a name and then words; # begins a comment.
  */
 #pragma once
-#include <stdbool.h>
 #include <stddef.h>
 #include <stdint.h>
 

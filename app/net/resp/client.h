@@ -13,7 +13,6 @@
  * Only the lcore that has the connection calls these functions.
  */
 #pragma once
-#include <stdbool.h>
 #include <stdint.h>
 #include <sys/queue.h>
 
@@ -107,7 +106,7 @@ struct client {
 
 /* Every command reads so many bytes at the start of the struct. */
 #define CLIENT_HOT_SIZE (offsetof(struct client, session) + SESSION_HOT_SIZE)
-_Static_assert(CLIENT_HOT_SIZE <= 256, "four lines are fetched for every segment");
+static_assert(CLIENT_HOT_SIZE <= 256, "four lines are fetched for every segment");
 
 /* Only collected input can have one, so most commands read nothing beyond CLIENT_HOT_SIZE. */
 static inline bool

@@ -12,7 +12,6 @@
  *                      object, which the allocator at owner gave
  */
 #pragma once
-#include <stdbool.h>
 #include <stdint.h>
 
 #include <rte_mbuf.h>
@@ -35,12 +34,12 @@ struct chunk {
 
 /* Private area of every data mbuf, a multiple of RTE_MBUF_PRIV_ALIGN. */
 #define CHUNK_PRIVATE_SIZE 64
-_Static_assert(sizeof(struct chunk) <= CHUNK_PRIVATE_SIZE, "a chunk fits the private area");
+static_assert(sizeof(struct chunk) <= CHUNK_PRIVATE_SIZE, "a chunk fits the private area");
 
 /* Ethernet 14, IPv6 40, TCP 60, 4 for the tag of a VLAN, and the rest so that IP header and payload
  * are aligned; RTE_PKTMBUF_HEADROOM is 128. */
 #define CHUNK_PAYLOAD_OFFSET 120
-_Static_assert(CHUNK_PAYLOAD_OFFSET <= RTE_PKTMBUF_HEADROOM, "headers fit in front of a chunk");
+static_assert(CHUNK_PAYLOAD_OFFSET <= RTE_PKTMBUF_HEADROOM, "headers fit in front of a chunk");
 
 /* The start of an mbuf that a short reply uses: its struct, its chunk, headers and payload. */
 #define CHUNK_HOT_SIZE (sizeof(struct rte_mbuf) + CHUNK_PRIVATE_SIZE + 256)

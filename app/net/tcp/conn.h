@@ -9,7 +9,6 @@
  * Private to app/net/tcp and its tests; users see stack.h. The stack's lcore uses it.
  */
 #pragma once
-#include <stdbool.h>
 #include <stdint.h>
 #include <sys/queue.h>
 
@@ -39,14 +38,14 @@ enum conn_flag {
 };
 
 struct conn {
-	_Alignas(64) struct conn_head head; /* first: conn_head() */
-	uint16_t flags;                     /* enum conn_flag */
-	uint16_t ooo_count;                 /* mbufs in ooo_first */
-	uint32_t rx_bytes;                  /* in order, not consumed */
-	uint32_t buffered;                  /* conn_set_buffered() */
-	uint32_t tx_bytes;                  /* from SND.UNA to the end of the queue */
-	uint32_t tx_front;                  /* stream offset of SND.UNA's byte */
-	uint32_t tx_cork;                   /* CONN_CORKED: bytes from this stream offset on stay */
+	alignas(64) struct conn_head head; /* first: conn_head() */
+	uint16_t flags;                    /* enum conn_flag */
+	uint16_t ooo_count;                /* mbufs in ooo_first */
+	uint32_t rx_bytes;                 /* in order, not consumed */
+	uint32_t buffered;                 /* conn_set_buffered() */
+	uint32_t tx_bytes;                 /* from SND.UNA to the end of the queue */
+	uint32_t tx_front;                 /* stream offset of SND.UNA's byte */
+	uint32_t tx_cork;                  /* CONN_CORKED: bytes from this stream offset on stay */
 	struct stack *stack;
 	struct rte_mbuf *rx_first, *rx_last;
 	struct rte_mbuf *tx_first, *tx_last;
@@ -67,12 +66,12 @@ struct conn {
 	uint64_t mac_until_us; /* the resolved MAC is used without asking the cache until then */
 };
 
-_Static_assert(sizeof(struct conn) == 448, "an idle connection, in whole lines");
+static_assert(sizeof(struct conn) == 448, "an idle connection, in whole lines");
 
 #define UPPER_HOT_SIZE 192u /* all that a request uses of a CONN_UPPER */
-_Static_assert(offsetof(struct conn, tcp.snd_mss) < UPPER_HOT_SIZE, "conn_room() reads it");
+static_assert(offsetof(struct conn, tcp.snd_mss) < UPPER_HOT_SIZE, "conn_room() reads it");
 
-_Static_assert(sizeof(struct chunk) <= sizeof(struct conn_label), "a label is a chunk");
+static_assert(sizeof(struct chunk) <= sizeof(struct conn_label), "a label is a chunk");
 
 TAILQ_HEAD(conn_ready_list, conn);
 STAILQ_HEAD(conn_dirty_list, conn);

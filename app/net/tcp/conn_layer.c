@@ -31,7 +31,7 @@ struct upper {
  * many prefetches of a whole burst, and wait for the others. */
 #define LAYERS_AHEAD 2u
 
-#define UPPER_SIZE (sizeof(struct upper) + _Alignof(struct upper))
+#define UPPER_SIZE (sizeof(struct upper) + alignof(struct upper))
 
 static struct layer *
 layer_of(const struct conn *upper)
@@ -95,7 +95,7 @@ layer_open(struct layer *layer, struct layer_provider *provider, struct conn *lo
 	void *memory = provider->allocator->alloc(provider->allocator, UPPER_SIZE);
 	if (memory == NULL)
 		return false;
-	struct upper *upper = RTE_PTR_ALIGN_CEIL(memory, _Alignof(struct upper));
+	struct upper *upper = RTE_PTR_ALIGN_CEIL(memory, alignof(struct upper));
 	*upper = (struct upper){.conn.layer = layer, .memory = memory};
 	*layer = (struct layer){.provider = provider,
 				.upper = &upper->conn,

@@ -21,7 +21,6 @@
  */
 #pragma once
 #include <stdatomic.h>
-#include <stdbool.h>
 #include <stdint.h>
 #include <sys/queue.h>
 #include <sys/uio.h>

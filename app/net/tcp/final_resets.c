@@ -11,9 +11,9 @@
 #include "app/net/tcp/stack_internal.h"
 #include "proto/inet/icmpv6.h"
 
-_Static_assert(ETHER_SIZE + IPV6_SIZE + TCP_SIZE + STACK_NOTICE_LEN <= FINAL_FRAME_MAX &&
-		       ND_FRAME_MAX <= FINAL_FRAME_MAX,
-	       "room for every frame");
+static_assert(ETHER_SIZE + IPV6_SIZE + TCP_SIZE + STACK_NOTICE_LEN <= FINAL_FRAME_MAX &&
+		      ND_FRAME_MAX <= FINAL_FRAME_MAX,
+	      "room for every frame");
 
 void
 final_resets_init(struct final_resets *final, const struct stack *stack)

@@ -5,7 +5,6 @@
  * the stacks were whole, follow no pointer in them, take no lock and allocate nothing.
  */
 #pragma once
-#include <stdbool.h>
 #include <stdint.h>
 
 #include "app/net/tcp/stack.h"

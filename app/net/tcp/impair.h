@@ -14,7 +14,6 @@
  * Checksums must be in software then: a device would compute them over the corrupted bytes.
  */
 #pragma once
-#include <stdbool.h>
 #include <stdint.h>
 
 #include "proto/base/prng.h"

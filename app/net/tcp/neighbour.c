@@ -57,7 +57,7 @@ send_request(struct stack *stack, const struct neighbour_request *request)
 }
 
 /* A frame that is to be sent has no use for its receive hash, so the link to the next is there. */
-_Static_assert(sizeof(((struct rte_mbuf *)NULL)->hash) >= sizeof(void *), "room for a link");
+static_assert(sizeof(((struct rte_mbuf *)NULL)->hash) >= sizeof(void *), "room for a link");
 
 static void
 queue_push(struct stack *stack, struct neighbour_queue *q, struct rte_mbuf *m)

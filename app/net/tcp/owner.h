@@ -17,7 +17,6 @@
  * Any lcore may call this; there is no state but the map.
  */
 #pragma once
-#include <stdbool.h>
 #include <stdint.h>
 
 #include "proto/inet/flow.h"

@@ -12,7 +12,7 @@
 
 #define BUCKETS 4 /* of REASSEMBLY_PACKETS_MAX places each, so that none overflows */
 
-_Static_assert(REASSEMBLY_PACKETS_MAX <= RTE_IP_FRAG_DEATH_ROW_LEN, "all can expire in one call");
+static_assert(REASSEMBLY_PACKETS_MAX <= RTE_IP_FRAG_DEATH_ROW_LEN, "all can expire in one call");
 
 bool
 reassembly_init(struct reassembly *r, struct stack_counters *counters, int socket_id)

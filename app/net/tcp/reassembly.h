@@ -10,7 +10,6 @@
  *   RTE_LIBRTE_IP_FRAG_MAX_FRAG fragments, which is 8 in DPDK's default build.
  */
 #pragma once
-#include <stdbool.h>
 #include <stdint.h>
 
 #include "app/net/tcp/counters.h"

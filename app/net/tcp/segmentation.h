@@ -9,7 +9,6 @@
  * device vouches for its TCP checksum. TCP sees it as one segment.
  */
 #pragma once
-#include <stdbool.h>
 #include <stddef.h>
 #include <stdint.h>
 

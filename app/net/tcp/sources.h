@@ -4,7 +4,6 @@
  * It is never more than half full: there are at most half as many addresses as places.
  */
 #pragma once
-#include <stdbool.h>
 #include <stddef.h>
 #include <stdint.h>
 

@@ -17,7 +17,6 @@
  *   (conn->events has an END bit) only conn_release() may be called.
  */
 #pragma once
-#include <stdbool.h>
 #include <stdint.h>
 
 #include "app/net/tcp/counters.h"

@@ -28,7 +28,7 @@
 
 #define CONNS_AHEAD 3u /* segments; the processor drops prefetches if they come all at once */
 #define CONN_FRONT  ((size_t)128) /* the bytes that prefetch_conn() reads */
-_Static_assert(offsetof(struct conn, tx_first) < CONN_FRONT, "it is prefetched first");
+static_assert(offsetof(struct conn, tx_first) < CONN_FRONT, "it is prefetched first");
 
 struct burst {
 	uint16_t count; /* TCP segments; a run counts as one */

@@ -30,7 +30,7 @@
 
 /* A run has no SACK blocks, so its headers fit. The size is one that is copied without a call. */
 #define RUN_HEADERS_MAX 96
-_Static_assert(ETHER_SIZE + IPV6_SIZE + TCP_SIZE + TCP_TS_SIZE <= RUN_HEADERS_MAX, "they fit");
+static_assert(ETHER_SIZE + IPV6_SIZE + TCP_SIZE + TCP_TS_SIZE <= RUN_HEADERS_MAX, "they fit");
 enum { TCP_SEQ_AT = 4, TCP_CHECKSUM_AT = 16 }; /* in the TCP header */
 
 #define RECOVERED_SEGMENTS 64u /* a congestion window at which long frames are tried again */

@@ -22,13 +22,13 @@
 #define AES_KEY_MAX 32u
 
 struct key {
-	_Alignas(CACHE_LINE) struct record_key record; /* first: key_of() */
+	alignas(CACHE_LINE) struct record_key record; /* first: key_of() */
 	bool is_256; /* AES-256 and SHA-384; otherwise AES-128 and SHA-256 */
 	bool (*expand)(struct key *key, const uint8_t *aes_key);
 	EVP_CIPHER_CTX *evp;
 #if HAS_IPSEC_MB
 	const IMB_MGR *manager;
-	_Alignas(CACHE_LINE) struct gcm_key_data expanded;
+	alignas(CACHE_LINE) struct gcm_key_data expanded;
 #endif
 	uint8_t secret[CIPHER_SECRET_MAX];
 };

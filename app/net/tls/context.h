@@ -13,7 +13,6 @@
 #pragma once
 #include <pthread.h>
 #include <stdatomic.h>
-#include <stdbool.h>
 
 #include "app/net/tls/files.h"
 

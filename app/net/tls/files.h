@@ -5,7 +5,6 @@
  */
 #pragma once
 #include <limits.h>
-#include <stdbool.h>
 #include <stdint.h>
 
 #include "app/db/config/tls_values.h"

@@ -17,7 +17,7 @@ struct key_page {
 	LIST_ENTRY(key_page) link;
 	void **freed; /* a chain of places; if it is empty, the first count places are in use */
 	size_t count;
-	_Alignas(CACHE_LINE) uint8_t places[];
+	alignas(CACHE_LINE) uint8_t places[];
 };
 
 static size_t

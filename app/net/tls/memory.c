@@ -23,7 +23,7 @@ static struct tls_spares **
 chosen(void)
 {
 	/* NOLINTNEXTLINE(cppcoreguidelines-avoid-non-const-global-variables): per thread */
-	static _Thread_local struct tls_spares *spares;
+	static thread_local struct tls_spares *spares;
 	return &spares;
 }
 

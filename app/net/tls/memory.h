@@ -12,7 +12,6 @@
  */
 #pragma once
 #include <stdatomic.h>
-#include <stdbool.h>
 #include <stdint.h>
 
 #define TLS_SPARES_MAX 4 /* of each size */

@@ -10,7 +10,6 @@
  * state is freed, and tls_session_unseal() and tls_session_seal() replace reading and writing.
  */
 #pragma once
-#include <stdbool.h>
 #include <stddef.h>
 
 #include "app/net/tls/context.h"

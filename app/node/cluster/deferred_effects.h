@@ -14,7 +14,6 @@
  * Used by the control lcore only.
  */
 #pragma once
-#include <stdbool.h>
 #include <stddef.h>
 #include <stdint.h>
 #include <sys/queue.h>

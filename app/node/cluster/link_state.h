@@ -7,7 +7,6 @@
  *     CONNECTING, OPEN --> CLOSED: the cluster has closed it
  */
 #pragma once
-#include <stdbool.h>
 
 enum link_state {
 	LINK_FREE,

@@ -11,7 +11,6 @@
  * keeper of a node with its own NIC cannot open a connection.
  */
 #pragma once
-#include <stdbool.h>
 #include <stdint.h>
 
 #include "cluster/detection/notice.h"

@@ -6,7 +6,6 @@
  * redirecting to its primary, unless that has failed. Without a previous owner it is UNOWNED.
  */
 #pragma once
-#include <stdbool.h>
 
 struct cluster;
 struct config;

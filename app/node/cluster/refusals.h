@@ -6,7 +6,6 @@
  * timeout. It is then reported at most once a minute.
  */
 #pragma once
-#include <stdbool.h>
 #include <stdint.h>
 
 #include "proto/base/address.h"

@@ -15,7 +15,6 @@
  * shared. Used by the control lcore only.
  */
 #pragma once
-#include <stdbool.h>
 #include <stdint.h>
 
 #include "app/db/cmd/admin/reply_cache.h"

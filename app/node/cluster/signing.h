@@ -1,7 +1,6 @@
 /* app/node/cluster/signing.h - the cryptography of the start of a link: Ed25519 and HMAC-SHA-256,
  * by OpenSSL. A function that returns false may also have lacked memory. */
 #pragma once
-#include <stdbool.h>
 #include <stdint.h>
 
 #include "proto/base/address.h"

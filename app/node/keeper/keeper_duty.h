@@ -3,8 +3,6 @@
  * closes a virtual port and ends EAL in the node's place. The main lcore calls these functions.
  */
 #pragma once
-#include <stdbool.h>
-
 #include "app/sys/process/keeper.h"
 
 struct local_node;

@@ -34,7 +34,7 @@
 #define IDLE_REST_US     5000
 #define SENDING_US       5000 /* after a stream's last segment, rests are short for so long */
 
-_Static_assert(NOTICE_LEN == STACK_NOTICE_LEN, "the stack carries the cluster's notice");
+static_assert(NOTICE_LEN == STACK_NOTICE_LEN, "the stack carries the cluster's notice");
 
 struct lcore_conns {
 	struct final_resets_table table;

@@ -10,7 +10,6 @@
  * that the node may have damaged.
  */
 #pragma once
-#include <stdbool.h>
 #include <stdint.h>
 
 #define KEEPER_STEPS_OVER UINT32_MAX

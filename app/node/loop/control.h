@@ -2,7 +2,6 @@
  * all these functions. It leaves fsync to helper threads and writes the log itself; it waits for a
  * data lcore only when it can keep no more mail (control_calls.h). */
 #pragma once
-#include <stdbool.h>
 
 struct local_node;
 

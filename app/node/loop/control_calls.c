@@ -637,7 +637,7 @@ watch_syncs(struct control_calls *o)
 static void
 watch_replicas(struct control_calls *o)
 {
-	_Static_assert(REPL_REPLICAS_MAX <= 64, "a bit for each replica");
+	static_assert(REPL_REPLICAS_MAX <= 64, "a bit for each replica");
 	uint64_t online = 0;
 	for (unsigned i = 0; i < REPL_REPLICAS_MAX; i++)
 		online |= (uint64_t)(atomic_load(&o->repl->replicas[i].state) == REPLICA_ONLINE)

@@ -27,7 +27,6 @@
  * Control lcore only.
  */
 #pragma once
-#include <stdbool.h>
 #include <stdint.h>
 #include <sys/queue.h>
 

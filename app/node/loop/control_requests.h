@@ -22,7 +22,6 @@
  * One per data lcore, which alone calls it.
  */
 #pragma once
-#include <stdbool.h>
 #include <stdint.h>
 
 #include "proto/bus/msg.h"

@@ -14,7 +14,6 @@
  * resolver, the port's monitor and the keeper.
  */
 #pragma once
-#include <stdbool.h>
 #include <stdint.h>
 
 #include "app/sys/threads/activity.h"

@@ -26,7 +26,7 @@
 
 #define NO_SCOPE "the scope of a link-local address is ignored, so name its link in interface"
 
-_Static_assert(LCORE_PORTS *BIND_WORDS_MAX < SOCKET_LISTENERS_MAX, "and the Unix socket");
+static_assert(LCORE_PORTS * BIND_WORDS_MAX < SOCKET_LISTENERS_MAX, "and the Unix socket");
 
 /* ---- tables ---- */
 

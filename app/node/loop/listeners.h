@@ -5,7 +5,6 @@
  */
 #pragma once
 #include <stdatomic.h>
-#include <stdbool.h>
 
 #include "app/db/config/config.h"
 #include "app/db/store/allocator.h"

@@ -7,7 +7,6 @@
  * Only the main lcore calls these three.
  */
 #pragma once
-#include <stdbool.h>
 #include <stdint.h>
 
 #include "app/db/config/config.h"
@@ -59,7 +58,7 @@ struct local_node {
 	struct idle control_idle;
 	struct idle data_idles[MAIL_LCORES_MAX];
 	struct { /* each lcore counts in cache lines of its own */
-		_Alignas(64) struct allocator buffers;
+		alignas(64) struct allocator buffers;
 		struct allocator data, watches;
 	} allocators[MAIL_LCORES_MAX];
 	struct mailboxes *mailboxes;

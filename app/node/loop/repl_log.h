@@ -5,7 +5,6 @@
  * counts all. That a replica was lost is logged also if another one has its place already.
  */
 #pragma once
-#include <stdbool.h>
 #include <stdint.h>
 
 #include "app/data/repl/repl.h"

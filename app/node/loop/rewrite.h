@@ -15,8 +15,6 @@
  * Control lcore only, but for the two functions that EXEC uses.
  */
 #pragma once
-#include <stdbool.h>
-
 #include "app/node/cluster/config_file.h"
 #include "app/node/requests/waiter.h"
 #include "app/sys/threads/ipc/mail.h"

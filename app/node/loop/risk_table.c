@@ -819,4 +819,4 @@ const struct risk risk_table[] = {
 
 const unsigned risk_count = sizeof(risk_table) / sizeof(risk_table[0]);
 
-_Static_assert(sizeof(risk_table) <= RISKS_MAX * sizeof(risk_table[0]), "a bit for each risk");
+static_assert(sizeof(risk_table) <= RISKS_MAX * sizeof(risk_table[0]), "a bit for each risk");

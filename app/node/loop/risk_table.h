@@ -5,7 +5,6 @@
  * made from this table. After a change, run tests/lab/risk_table.py. Names are kept for good.
  */
 #pragma once
-#include <stdbool.h>
 #include <stdint.h>
 
 struct cluster;

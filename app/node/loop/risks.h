@@ -8,7 +8,6 @@
  */
 #pragma once
 #include <stdatomic.h>
-#include <stdbool.h>
 #include <stdint.h>
 
 #include "app/db/exec/hooks.h"
@@ -33,9 +32,9 @@ enum risk_flag {
 };
 
 struct risk_report { /* of a data lcore. Only the sums of the figures have a meaning. */
-	_Alignas(64) _Atomic uint64_t used; /* bytes, as in used_memory */
-	_Atomic uint64_t counted;           /* those that maxmemory limits */
-	_Atomic unsigned flags;             /* enum risk_flag; only data lcore 1 sets them */
+	alignas(64) _Atomic uint64_t used; /* bytes, as in used_memory */
+	_Atomic uint64_t counted;          /* those that maxmemory limits */
+	_Atomic unsigned flags;            /* enum risk_flag; only data lcore 1 sets them */
 };
 
 struct risk_counter { /* when a counter last rose */

@@ -319,7 +319,7 @@ serve_end_inside_script(struct serve *serve, uint64_t now_us)
 static bool
 is_dismissed(const struct serve *serve, const struct client *client, uint64_t now_us)
 {
-	_Static_assert(PARKED_MS * 1000 + LIMITS_US < SET_CATCH_UP_US, "a sweep comes in between");
+	static_assert(PARKED_MS * 1000 + LIMITS_US < SET_CATCH_UP_US, "a sweep comes in between");
 	const struct session *session = &client->session;
 	bool is_spared =
 		client->is_parked && elapsed(serve->dismissed_ms, now_us / 1000) < PARKED_MS;

@@ -27,7 +27,6 @@
  * Runs on the client's lcore, as a part of its struct serve.
  */
 #pragma once
-#include <stdbool.h>
 #include <stdint.h>
 #include <sys/queue.h>
 

@@ -2,7 +2,6 @@
  * maxclients. */
 #pragma once
 #include <stdatomic.h>
-#include <stdbool.h>
 #include <stdint.h>
 
 /* Counts a new client. Returns false if the limit, most, is reached. Any lcore may call it. */

@@ -14,7 +14,6 @@
  *   refuse clients for that long.
  */
 #pragma once
-#include <stdbool.h>
 #include <stdint.h>
 
 #include "proto/bus/msg.h"

@@ -13,7 +13,6 @@
  * Counts and time are arguments. Each lcore has a struct congestion of its own, zeroed at first.
  */
 #pragma once
-#include <stdbool.h>
 #include <stdint.h>
 
 /* Longer than a polling peer is preempted. Frames for a near peer may time out before that (5 ms);

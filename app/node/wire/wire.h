@@ -29,7 +29,6 @@
  */
 #pragma once
 #include <stdatomic.h>
-#include <stdbool.h>
 #include <stdint.h>
 
 #include "app/net/port/port.h"
@@ -57,7 +56,7 @@ struct wire_counters { /* written by its lcore */
 };
 
 struct wire_lcore {
-	_Alignas(64) uint16_t queue;
+	alignas(64) uint16_t queue;
 	bool has_queue; /* it is this queue's regular poller */
 	/* And another lcore had the queue when it polled last (rule "Locked out"). */
 	bool locked_out;
@@ -70,11 +69,11 @@ struct wire_lcore {
 	uint64_t seen_polled_us[PORT_QUEUES_MAX]; /* polled_us of each queue, as last read */
 	struct rte_mbuf *outbox[WIRE_OUTBOX_MAX];
 	/* Of coalesced frames in the rings to this lcore. Senders add them, and it subtracts. */
-	_Alignas(64) _Atomic uint32_t long_mbufs;
+	alignas(64) _Atomic uint32_t long_mbufs;
 };
 
 struct wire_queue {
-	_Alignas(64) atomic_flag locked;
+	alignas(64) atomic_flag locked;
 	_Atomic uint64_t polled_us;
 	unsigned poller; /* the lcore that polls it regularly */
 };

@@ -5,7 +5,6 @@
  * sizes are multiples of EXTENT_PAGE. The caller does the locking.
  */
 #pragma once
-#include <stdbool.h>
 #include <stddef.h>
 
 #include <bsd/sys/tree.h>

@@ -7,7 +7,6 @@
  * The spare keeper does not have this mapping. Buffers therefore lie in shared ones.
  */
 #pragma once
-#include <stdbool.h>
 #include <stddef.h>
 
 /* Makes this node one that grows. Call it before EAL starts. */

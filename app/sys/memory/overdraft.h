@@ -6,7 +6,6 @@
  * Any thread may call these functions after overdraft_map().
  */
 #pragma once
-#include <stdbool.h>
 #include <stddef.h>
 
 /* Maps at least size bytes. Returns false if the kernel refuses. */

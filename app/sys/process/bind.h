@@ -5,7 +5,6 @@
  * which versions it listens. On a shared interface, the kernel also listens at every word.
  */
 #pragma once
-#include <stdbool.h>
 #include <stddef.h>
 
 #include "proto/base/networks.h"

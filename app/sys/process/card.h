@@ -8,7 +8,6 @@
  * same card: with a uio driver the second one resets it, and the first never gets a frame again.
  */
 #pragma once
-#include <stdbool.h>
 #include <stddef.h>
 
 #define CARD_ADDRESS_MAX 24 /* "0000:18:00.0" */

@@ -4,7 +4,6 @@
  * All devices and fixed memory count as one thing, because only EAL can tell them apart.
  */
 #pragma once
-#include <stdbool.h>
 #include <stdint.h>
 #include <sys/types.h>
 

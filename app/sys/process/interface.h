@@ -1,7 +1,6 @@
 /* app/sys/process/interface.h - a network interface of the kernel that the node shares (the
  * directive interface): its properties and its addresses. These functions make system calls. */
 #pragma once
-#include <stdbool.h>
 #include <stddef.h>
 #include <stdint.h>
 

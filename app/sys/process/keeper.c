@@ -81,7 +81,7 @@ proc_has_our_numbers(void)
 static void
 each_descriptor(void (*visit)(int fd, const void *context), const void *context)
 {
-	_Alignas(struct dirent64) char entries[4096];
+	alignas(struct dirent64) char entries[4096];
 	int fds = open("/proc/self/fd", O_RDONLY | O_DIRECTORY | O_CLOEXEC);
 	if (fds < 0)
 		return;
@@ -308,7 +308,7 @@ read_stat(pid_t thread, enum stat_field field)
 static bool
 is_exiting(pid_t pid)
 {
-	_Alignas(struct dirent64) char entries[4096];
+	alignas(struct dirent64) char entries[4096];
 	const struct dirent64 *entry;
 	char path[64];
 	unsigned long threads = read_stat(pid, STAT_THREADS), exiting = 0;
@@ -407,7 +407,7 @@ static void *
 host(void *keeper)
 {
 	struct keeper *k = keeper;
-	_Alignas(64) char stack[STACK_BYTES], spare_stack[STACK_BYTES];
+	alignas(64) char stack[STACK_BYTES], spare_stack[STACK_BYTES];
 	sigset_t all;
 	sigfillset(&all);
 #ifdef __SANITIZE_ADDRESS__ /* it cannot report a fault whose signal is blocked */

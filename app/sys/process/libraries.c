@@ -3,7 +3,6 @@
 #include "app/sys/process/libraries.h"
 
 #include <link.h>
-#include <stdbool.h>
 #include <stdint.h>
 #include <sys/mman.h>
 #include <unistd.h>

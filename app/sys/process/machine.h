@@ -1,7 +1,6 @@
 /* app/sys/process/machine.h - what INFO shows of the machine and the program. It is read once at
  * start. */
 #pragma once
-#include <stdbool.h>
 #include <stdint.h>
 
 #define MACHINE_OS_MAX   256

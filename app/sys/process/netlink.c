@@ -47,7 +47,7 @@ netlink_put_address(struct nlmsghdr *request, uint16_t type, struct address addr
 static int
 read_datagram(int fd, int flags, mnl_cb_t reader, void *owner)
 {
-	_Alignas(struct nlmsghdr) uint8_t bytes[DATAGRAM_MAX];
+	alignas(struct nlmsghdr) uint8_t bytes[DATAGRAM_MAX];
 	ssize_t len = TEMP_FAILURE_RETRY(recv(fd, bytes, sizeof(bytes), flags));
 	int rc = len < 0 ? MNL_CB_ERROR : mnl_cb_run(bytes, (size_t)len, 0, 0, reader, owner);
 	return rc == MNL_CB_ERROR ? -errno : rc;

@@ -3,7 +3,6 @@
 #pragma once
 #include <limits.h>
 #include <sched.h>
-#include <stdbool.h>
 
 struct relaunch {
 	char program[PATH_MAX];

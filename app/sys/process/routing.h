@@ -1,7 +1,6 @@
 /* app/sys/process/routing.h - asks the kernel what it would do with a TCP segment that this machine
  * sends. These calls block, so they are for helper threads. */
 #pragma once
-#include <stdbool.h>
 #include <stdint.h>
 
 #include "proto/inet/flow.h"

@@ -5,7 +5,6 @@
  * lcore may call the others at any time; without a supervisor or a pid file they do nothing.
  */
 #pragma once
-#include <stdbool.h>
 #include <stddef.h>
 #include <stdint.h>
 

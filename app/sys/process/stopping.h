@@ -5,8 +5,6 @@
  * port, and frees its memory after that.
  */
 #pragma once
-#include <stdbool.h>
-
 #include "app/sys/process/footprint.h"
 
 /* Call it before any client is disconnected. It lasts until the process has ended, and its keeper

@@ -8,8 +8,6 @@
  * override earlier ones.
  */
 #pragma once
-#include <stdbool.h>
-
 #include "app/db/acl/catalog.h"
 #include "app/db/config/config.h"
 #include "app/sys/process/bind.h"

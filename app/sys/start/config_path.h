@@ -6,7 +6,6 @@
  */
 #pragma once
 #include <glob.h>
-#include <stdbool.h>
 
 #include "app/db/config/config_values.h"
 

@@ -1,8 +1,6 @@
 /* app/sys/start/config_users.h - reads the aclfile, and checks users and renamed commands at
  * start. */
 #pragma once
-#include <stdbool.h>
-
 #include "app/db/acl/setup.h"
 #include "app/sys/threads/disk.h"
 

@@ -153,7 +153,7 @@ say(const char *text)
 	}
 }
 
-static _Noreturn void
+[[noreturn]] static void
 exit_with(const char *error)
 {
 	log_fatal(error); /* NOLINT(bugprone-signal-handler): it takes no lock */

@@ -2,8 +2,6 @@
  * given.
  */
 #pragma once
-#include <stdbool.h>
-
 #include "app/sys/start/launch.h"
 
 #define EAL_DEVICE_NEEDS_IP "ip is missing: set the node's IP address, e.g. --ip 10.77.0.2/24"

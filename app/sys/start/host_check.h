@@ -6,7 +6,6 @@
  * that ends with the command that fixes it.
  */
 #pragma once
-#include <stdbool.h>
 #include <stdint.h>
 #include <stdio.h>
 

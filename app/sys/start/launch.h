@@ -6,7 +6,6 @@
  *     pollis [--name value ...]
  */
 #pragma once
-#include <stdbool.h>
 
 struct launch {
 	char **eal; /* for rte_eal_init(): the program's name, EAL's arguments, NULL */

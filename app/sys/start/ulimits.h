@@ -5,7 +5,6 @@
  * The stacks of its other threads do not shrink with that limit.
  */
 #pragma once
-#include <stdbool.h>
 #include <stddef.h>
 
 /* Returns false with a message if no node can start under the limits. Call it before EAL starts. */

@@ -99,7 +99,7 @@ ask_kernel(struct thread_ticks *t)
 ALWAYS_INLINE uint64_t
 clock_ticks(void)
 {
-	static _Thread_local struct thread_ticks t;
+	static thread_local struct thread_ticks t;
 	uint64_t ticks = rte_rdtsc() + t.offset;
 	if (ticks < t.last || ticks >= t.until)
 		return ask_kernel(&t);

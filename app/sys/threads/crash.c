@@ -30,7 +30,7 @@ struct crash_state {
 	atomic_int keeper_fd; /* 0: there is no keeper */
 	bool ends_helpers;    /* the keeper and the reporter end with the node */
 	struct crash crash;
-	_Alignas(64) char stack[REPORTER_STACK_BYTES];
+	alignas(64) char stack[REPORTER_STACK_BYTES];
 };
 
 struct crash_thread {
@@ -38,7 +38,7 @@ struct crash_thread {
 	struct failed_assertion assertion;
 	atomic_bool unwinds;
 	sigjmp_buf unwinding_failed;
-	_Alignas(64) char stack[SIGNAL_STACK_BYTES];
+	alignas(64) char stack[SIGNAL_STACK_BYTES];
 };
 
 static struct crash_state *
@@ -51,7 +51,7 @@ crash_state(void)
 static struct crash_thread *
 this_thread(void)
 {
-	static _Thread_local struct crash_thread thread;
+	static thread_local struct crash_thread thread;
 	return &thread;
 }
 

@@ -5,7 +5,6 @@
  * reporter, writes the log. A log that blocks therefore does not delay the failover.
  */
 #pragma once
-#include <stdbool.h>
 #include <sys/types.h>
 
 #include "proto/base/assert_report.h"

@@ -17,7 +17,6 @@
  * replacing a file is here, and RDB files have their own.
  */
 #pragma once
-#include <stdbool.h>
 #include <stddef.h>
 #include <stdint.h>
 

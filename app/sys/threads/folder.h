@@ -10,7 +10,6 @@
  */
 #pragma once
 #include <dirent.h>
-#include <stdbool.h>
 #include <sys/stat.h>
 
 #include "app/sys/threads/disk.h"

@@ -25,7 +25,6 @@
  */
 #pragma once
 #include <stdatomic.h>
-#include <stdbool.h>
 #include <stdint.h>
 #include <sys/epoll.h>
 
@@ -61,7 +60,7 @@ struct idle {
 	int event_count;
 	struct epoll_event events[IDLE_EVENTS_MAX];
 	/* Wakers read these, apart from what the lcore writes in every turn. */
-	_Alignas(64) _Atomic bool asleep;
+	alignas(64) _Atomic bool asleep;
 	bool never_sleeps; /* set before lcores start */
 };
 

@@ -44,7 +44,7 @@ struct log_record {
 	char text[LOG_TEXT_MAX];
 };
 
-_Static_assert(sizeof(struct log_record) <= PIPE_BUF, "records must not be interleaved");
+static_assert(sizeof(struct log_record) <= PIPE_BUF, "records must not be interleaved");
 
 struct log_state {
 	atomic_bool replica, syslog;

@@ -6,8 +6,6 @@
  * the whole process and are for start-up and the control lcore only.
  */
 #pragma once
-#include <stdbool.h>
-
 #include "app/db/config/choices.h"
 
 /* Takes the values of loglevel, log-format and log-timestamp-format. */

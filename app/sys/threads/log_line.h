@@ -1,7 +1,6 @@
 /* app/sys/threads/log_line.h - formats one line of the log, as log-format and log-timestamp-format
  * ask. */
 #pragma once
-#include <stdbool.h>
 #include <stddef.h>
 #include <time.h>
 

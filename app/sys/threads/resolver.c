@@ -4,7 +4,6 @@
 #include <arpa/inet.h>
 #include <netdb.h>
 #include <pthread.h>
-#include <stdbool.h>
 #include <string.h>
 
 #include "app/sys/threads/monotonic.h"

@@ -2,7 +2,6 @@
  * lcores. */
 #pragma once
 #include <pthread.h>
-#include <stdbool.h>
 
 #define THREAD_STACK_BYTES ((size_t)2 << 20) /* whatever ulimit -s is */
 

@@ -50,8 +50,8 @@ static struct {
 } card;
 
 /* NOLINTBEGIN(*-reserved-identifier,cert-dcl*,readability-identifier-naming): the linker's names */
-__typeof__(turn_end) __real_turn_end, __wrap_turn_end;
-__typeof__(port_start) __real_port_start, __wrap_port_start;
+typeof(turn_end) __real_turn_end, __wrap_turn_end;
+typeof(port_start) __real_port_start, __wrap_port_start;
 /* NOLINTEND(*-reserved-identifier,cert-dcl*,readability-identifier-naming) */
 
 /* A step as long as a stall has most likely been preempted. */

@@ -13,7 +13,6 @@
  * In a template, @n is a counter, @r a random number below KEYS, and @vN a value of N bytes.
  */
 #pragma once
-#include <stdbool.h>
 #include <stdint.h>
 #include <stdio.h>
 

@@ -15,10 +15,10 @@ static struct {
 	uint64_t base_tsc, base_ns; /* at the last comparison */
 	double per_us;
 } t;
-static _Thread_local uint64_t paused;
+static thread_local uint64_t paused;
 
 /* NOLINTBEGIN(*-reserved-identifier,cert-dcl*,readability-identifier-naming): the linker's names */
-__typeof__(clock_ticks) __real_clock_ticks, __wrap_clock_ticks;
+typeof(clock_ticks) __real_clock_ticks, __wrap_clock_ticks;
 /* NOLINTEND(*-reserved-identifier,cert-dcl*,readability-identifier-naming) */
 
 uint64_t

@@ -12,7 +12,6 @@
  * Unlike a card, it wakes a sleeping lcore, so that many nodes can share two cores.
  */
 #pragma once
-#include <stdbool.h>
 #include <stdint.h>
 
 #include <rte_ethdev.h>
@@ -41,7 +40,7 @@ struct card {
 extern struct card card;
 
 /* Appends a line to the file that POLLIS_CARD_LOG names, or else to stderr, and aborts. */
-_Noreturn void card_fault(const char *format, ...) __attribute__((format(printf, 1, 2)));
+[[noreturn]] void card_fault(const char *format, ...) __attribute__((format(printf, 1, 2)));
 
 /* Makes the kernel choose the tap's queue for each frame as rss says. tap: any of its queues. */
 void steering_load(int tap, const struct card_rss *rss);

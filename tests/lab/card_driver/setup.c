@@ -13,7 +13,7 @@
 
 #include <rte_malloc.h>
 
-#define REAL(name) ((__typeof__(&(name)))dlsym(RTLD_NEXT, #name))
+#define REAL(name) ((typeof(&(name)))dlsym(RTLD_NEXT, #name))
 
 #define RX_OFFLOADS                                                                                \
 	(RTE_ETH_RX_OFFLOAD_IPV4_CKSUM | RTE_ETH_RX_OFFLOAD_TCP_CKSUM |                            \
@@ -25,7 +25,7 @@
 #define THRESH_DEFAULT 32
 #define LRO_SIZE_MAX   65280
 
-_Static_assert(CARD_TABLE_SIZE == RTE_ETH_RETA_GROUP_SIZE, "the table is one group");
+static_assert(CARD_TABLE_SIZE == RTE_ETH_RETA_GROUP_SIZE, "the table is one group");
 
 struct card card;
 

@@ -4,7 +4,6 @@
  *     book_at(book, id, epoch) --> the entry, made now if it is new
  */
 #pragma once
-#include <stdbool.h>
 #include <stddef.h>
 #include <stdint.h>
 

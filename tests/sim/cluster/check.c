@@ -10,7 +10,7 @@ static const struct checker *const checkers[] = {
 	&check_bids,  &check_links, &check_chains, &check_replies, &check_restarts, &check_quick,
 };
 #define CHECKER_COUNT (sizeof(checkers) / sizeof(checkers[0]))
-_Static_assert(CHECKER_COUNT <= WORLD_CHECKERS, "room for the state of every checker");
+static_assert(CHECKER_COUNT <= WORLD_CHECKERS, "room for the state of every checker");
 
 void
 check_init(struct world *w)

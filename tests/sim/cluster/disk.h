@@ -6,7 +6,6 @@
  * What may be written later (SAVE_LATER) counts at once, and a crash may come before it.
  */
 #pragma once
-#include <stdbool.h>
 #include <stddef.h>
 #include <stdint.h>
 

@@ -1,7 +1,6 @@
 /* tests/sim/cluster/exemption.h - what the checks let pass, and what the operator repairs.
  * tests/sim/cluster/EXEMPTIONS.md explains each. */
 #pragma once
-#include <stdbool.h>
 
 struct world;
 

@@ -8,7 +8,6 @@
  * the disk (cluster.h "Order of effects") are queued here.
  */
 #pragma once
-#include <stdbool.h>
 #include <stdint.h>
 
 #include "app/data/stream/dataset.h"

@@ -486,7 +486,7 @@ static const struct fault {
 	/* clang-format on */
 };
 #define FAULT_COUNT (sizeof(table) / sizeof(table[0]))
-_Static_assert(FAULT_COUNT <= NEMESIS_KINDS_MAX, "room for the count of every kind");
+static_assert(FAULT_COUNT <= NEMESIS_KINDS_MAX, "room for the count of every kind");
 
 /* The only data that outlives a world: the final report covers all of them. */
 static uint64_t struck[FAULT_COUNT]; // NOLINT(cppcoreguidelines-avoid-non-const-global-variables)

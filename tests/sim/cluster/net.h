@@ -10,7 +10,6 @@
  * without power answers nothing.
  */
 #pragma once
-#include <stdbool.h>
 #include <stdint.h>
 
 #include "cluster/cluster.h"

@@ -1,7 +1,6 @@
 /* tests/sim/cluster/operator.h - commands that a person, a tool or a script gives to
  * running nodes, well or badly timed. */
 #pragma once
-#include <stdbool.h>
 
 struct world;
 

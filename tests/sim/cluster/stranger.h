@@ -8,7 +8,6 @@
  * believed in every Redis cluster, because the bus has no authentication.
  */
 #pragma once
-#include <stdbool.h>
 
 struct world;
 struct host;

@@ -13,7 +13,6 @@
  *     never what a host meant to do.
  */
 #pragma once
-#include <stdbool.h>
 #include <stddef.h>
 #include <stdint.h>
 

@@ -13,7 +13,7 @@
 struct piece {
 	LIST_ENTRY(piece) link;
 	size_t size;
-	_Alignas(16) uint8_t bytes[];
+	alignas(16) uint8_t bytes[];
 };
 
 LIST_HEAD(pieces, piece);

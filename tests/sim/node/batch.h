@@ -1,6 +1,5 @@
 /* tests/sim/node/batch.h - runs seeds within a budget, and sums their results. */
 #pragma once
-#include <stdbool.h>
 #include <stdint.h>
 
 #include "tests/sim/node/world.h"

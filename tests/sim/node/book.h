@@ -18,7 +18,6 @@
  * to H5 remain true of that key.
  */
 #pragma once
-#include <stdbool.h>
 #include <stdint.h>
 
 #define BOOK_VERSIONS_MAX 65536

@@ -8,7 +8,6 @@
  * ANSWER_NONE: the command may have run or not, and the connection is closed.
  */
 #pragma once
-#include <stdbool.h>
 #include <stddef.h>
 #include <stdint.h>
 

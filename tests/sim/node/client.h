@@ -5,7 +5,6 @@
  * follow -MOVED, and try another node if theirs does not answer.
  */
 #pragma once
-#include <stdbool.h>
 #include <stdint.h>
 
 #include "tests/sim/node/book.h"

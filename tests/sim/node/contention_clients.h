@@ -1,6 +1,5 @@
 /* tests/sim/node/contention_clients.h - the clients of one round of contention.h. */
 #pragma once
-#include <stdbool.h>
 #include <stdint.h>
 
 #define ROUND_TAGS       4

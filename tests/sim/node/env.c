@@ -312,7 +312,7 @@ clear_stack(void)
 /* liblzf leaves its hash table on the stack uninitialised. Its output is always valid, but the
  * length depends on what the stack held before. */
 /* NOLINTBEGIN(*-reserved-identifier,cert-dcl*,readability-identifier-naming) */
-__typeof__(lzf_compress) __real_lzf_compress, __wrap_lzf_compress;
+typeof(lzf_compress) __real_lzf_compress, __wrap_lzf_compress;
 
 unsigned
 __wrap_lzf_compress(const void *in, unsigned in_size, void *out, unsigned out_size)

@@ -1,7 +1,6 @@
 /* tests/sim/node/env.h - functions of env.c for the simulation itself; the others replace app/sys
  * for the nodes. */
 #pragma once
-#include <stdbool.h>
 #include <stdint.h>
 
 struct clock;

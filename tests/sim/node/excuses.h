@@ -5,7 +5,6 @@
  * are not fixed yet are in chaos/known.c.
  */
 #pragma once
-#include <stdbool.h>
 #include <stdint.h>
 
 #define EXEMPTIONS(X)                                                                              \

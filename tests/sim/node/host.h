@@ -9,7 +9,6 @@
  * nemesis.c; simulated clients do not use them.
  */
 #pragma once
-#include <stdbool.h>
 #include <stdint.h>
 
 #include "app/db/config/config.h"

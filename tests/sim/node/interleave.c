@@ -68,8 +68,8 @@ after_effect(void)
 /* The node calls the first function after each effect that it runs, and the second after each that
  * has waited for the disk. */
 /* NOLINTBEGIN(*-reserved-identifier,cert-dcl*,readability-identifier-naming): the linker's names */
-__typeof__(timeline_on_effect) __real_timeline_on_effect, __wrap_timeline_on_effect;
-__typeof__(deferred_effects_free) __real_deferred_effects_free, __wrap_deferred_effects_free;
+typeof(timeline_on_effect) __real_timeline_on_effect, __wrap_timeline_on_effect;
+typeof(deferred_effects_free) __real_deferred_effects_free, __wrap_deferred_effects_free;
 
 void
 __wrap_timeline_on_effect(struct timeline *t, const struct cluster *c, const struct effect *e,

@@ -10,7 +10,6 @@
  * protocol.
  */
 #pragma once
-#include <stdbool.h>
 #include <stdint.h>
 
 #include "app/db/store/keyspace_lock.h"

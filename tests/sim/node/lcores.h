@@ -5,8 +5,6 @@
  * those of background jobs in lcores_shares.c, those of a replica's batches in lcores_batches.c,
  * and those at limits in lcores_limits.c. */
 #pragma once
-#include <stdbool.h>
-
 #include "tests/sim/node/caller.h"
 #include "tests/sim/node/host.h"
 

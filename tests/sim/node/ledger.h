@@ -12,7 +12,6 @@
  * L4  If a restart keeps a transaction, it keeps all that were acknowledged before that was sent.
  */
 #pragma once
-#include <stdbool.h>
 #include <stdint.h>
 
 #define LEDGER_ACCOUNTS     6

@@ -316,7 +316,7 @@ receive(void *of, struct rte_mbuf **frames, uint16_t max)
 
 /* DPDK does not know these ports, and would log that whenever a keeper asks for the driver. */
 /* NOLINTBEGIN(*-reserved-identifier,cert-dcl*,readability-identifier-naming) */
-__typeof__(rte_eth_dev_info_get) __wrap_rte_eth_dev_info_get;
+typeof(rte_eth_dev_info_get) __wrap_rte_eth_dev_info_get;
 
 int
 __wrap_rte_eth_dev_info_get(uint16_t port_id, struct rte_eth_dev_info *info)

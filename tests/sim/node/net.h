@@ -8,7 +8,6 @@
  * one host to another keep their order unless a fault reorders them.
  */
 #pragma once
-#include <stdbool.h>
 #include <stdint.h>
 
 #include "proto/base/span.h"

@@ -14,7 +14,6 @@
  * There is one simulation per process at a time.
  */
 #pragma once
-#include <stdbool.h>
 #include <stdint.h>
 
 #define TASKS_MAX 256
@@ -36,7 +35,7 @@ int scheduler_start(void (*run)(void *owner), void *owner);
 /* Ends another task, wherever it waits. */
 void scheduler_stop(int task);
 /* Ends the running task. */
-_Noreturn void scheduler_exit(void);
+[[noreturn]] void scheduler_exit(void);
 /* Returns the running task. */
 int scheduler_self(void);
 void scheduler_wait(uint64_t until_us);

@@ -1,7 +1,6 @@
 /* tests/sim/node/shards.h - the state of the cluster as a whole, read from the nodes' memory:
  * roles, replicas and slots. */
 #pragma once
-#include <stdbool.h>
 
 struct world;
 

@@ -286,8 +286,8 @@ ssize_t __wrap_write(int fd, const void *bytes, size_t len);
 int __real_fsync(int fd);
 int __wrap_fsync(int fd);
 int __wrap_fdatasync(int fd);
-_Noreturn void __real__exit(int status);
-_Noreturn void __wrap__exit(int status);
+[[noreturn]] void __real__exit(int status);
+[[noreturn]] void __wrap__exit(int status);
 
 ssize_t
 __wrap_write(int fd, const void *bytes, size_t len)

@@ -14,7 +14,6 @@
  * Bytes that are overwritten, and the shortening of a file, are never undone.
  */
 #pragma once
-#include <stdbool.h>
 #include <stdint.h>
 
 struct host;

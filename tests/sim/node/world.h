@@ -1,6 +1,5 @@
 /* tests/sim/node/world.h - one simulation: hosts, clients and faults. */
 #pragma once
-#include <stdbool.h>
 #include <stdint.h>
 
 #include "tests/sim/node/client.h"

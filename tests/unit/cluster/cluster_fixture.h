@@ -9,7 +9,6 @@
  * Messages are passed as structs, without encoding.
  */
 #pragma once
-#include <stdbool.h>
 #include <stdint.h>
 
 #include "cluster/core/view.h"

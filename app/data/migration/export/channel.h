@@ -3,7 +3,6 @@
  * client's.
  */
 #pragma once
-#include <stdbool.h>
 #include <stdint.h>
 
 #include "app/data/migration/address_check.h"

@@ -7,7 +7,6 @@
  * out, MULTI and EXEC too: the target shows no key before it has all of them.
  */
 #pragma once
-#include <stdbool.h>
 #include <stdint.h>
 
 #include "app/data/migration/export/spool.h"

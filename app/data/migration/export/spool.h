@@ -1,7 +1,6 @@
 /* app/data/migration/export/spool.h - a queue of bytes that wait for a connection. Its memory
  * counts as that of a snapshot, so maxmemory evicts no keys for it. The code is pure. */
 #pragma once
-#include <stdbool.h>
 #include <stdint.h>
 
 #include "proto/base/span.h"

@@ -24,7 +24,6 @@
  *   other, the grant waits for such a claim, and a claim waits for the target's.
  */
 #pragma once
-#include <stdbool.h>
 #include <stdint.h>
 
 #include "app/data/migration/job.h"

@@ -13,7 +13,6 @@
  * Times are monotonic.
  */
 #pragma once
-#include <stdbool.h>
 #include <stdint.h>
 
 #include "app/data/migration/job.h"

@@ -23,7 +23,7 @@
 bool
 aof_open(struct persist *node)
 {
-	struct aof *aof = aligned_alloc(_Alignof(struct aof), sizeof(*aof));
+	struct aof *aof = aligned_alloc(alignof(struct aof), sizeof(*aof));
 	if (aof == NULL)
 		return false;
 	memset(aof, 0, sizeof(*aof));

@@ -21,7 +21,6 @@
  * the end of each barrier, and takes the next step.
  */
 #pragma once
-#include <stdbool.h>
 #include <stddef.h>
 #include <stdint.h>
 

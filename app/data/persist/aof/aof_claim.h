@@ -16,7 +16,6 @@
  * - A copy of the claim is void, if the file system tells when a file was created.
  */
 #pragma once
-#include <stdbool.h>
 #include <stdint.h>
 
 #include "app/sys/threads/disk.h"

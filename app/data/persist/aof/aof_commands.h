@@ -10,7 +10,6 @@
  * several times faster. The rest follows as commands, because one RESTORE takes one turn.
  */
 #pragma once
-#include <stdbool.h>
 #include <stdint.h>
 
 #include "proto/base/span.h"

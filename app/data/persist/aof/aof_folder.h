@@ -17,7 +17,6 @@
  * otherwise.
  */
 #pragma once
-#include <stdbool.h>
 #include <stdint.h>
 
 #include "app/data/persist/snapshot.h"

@@ -16,7 +16,6 @@
  *   node starts as not whole. A command that is only cut short is no damage.
  */
 #pragma once
-#include <stdbool.h>
 
 struct aof_load;
 struct persist_lcore;

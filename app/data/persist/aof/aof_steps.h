@@ -11,7 +11,6 @@
  * - Nothing else changes the manifest while a rewrite, even a cancelled one, may still use it.
  */
 #pragma once
-#include <stdbool.h>
 #include <stdint.h>
 
 enum aof_state { AOF_OFF, AOF_LOADING, AOF_WAITING, AOF_STARTING, AOF_ON };

@@ -36,7 +36,7 @@
  * gets that far, because a primary refuses writes. */
 #define RETRY_BYTES_MAX (4 * AOF_BEHIND_MAX)
 
-_Static_assert(AOF_ID_LEN == RDB_KEYS_ID_LEN, "ids are copied to and from position marks");
+static_assert(AOF_ID_LEN == RDB_KEYS_ID_LEN, "ids are copied to and from position marks");
 
 static const struct aof_hooks *
 hooks_of(const struct aof_writer *w)

@@ -23,7 +23,6 @@
  */
 #pragma once
 #include <stdatomic.h>
-#include <stdbool.h>
 #include <stdint.h>
 
 #include "app/data/persist/aof/aof_claim.h"
@@ -97,20 +96,20 @@ struct aof_writer { /* job must be first */
 	_Atomic uint64_t required; /* see aof_require_sync() */
 	_Atomic bool exits;        /* a disk error ends the process */
 	_Atomic uint64_t delay_us; /* DEBUG AOF-FLUSH-SLEEP */
-	_Alignas(64) _Atomic uint64_t limit;
+	alignas(64) _Atomic uint64_t limit;
 	_Atomic uint64_t seen_limit; /* the writer's: limit, when it last looked for work */
 	/* The writer writes these. */
-	_Alignas(64) _Atomic uint64_t taken; /* the position up to which the file has the stream */
-	_Atomic uint64_t bytes;              /* written to all incr files so far */
-	_Atomic uint64_t slow_syncs;         /* that took 2 s or more while writes arrived */
-	_Atomic uint64_t write_us, sync_us;  /* the longest since the reader cleared them */
-	_Atomic int error;                   /* errno of the last write or sync; 0: it worked */
-	_Atomic bool lost;                   /* it has given the file up */
+	alignas(64) _Atomic uint64_t taken; /* the position up to which the file has the stream */
+	_Atomic uint64_t bytes;             /* written to all incr files so far */
+	_Atomic uint64_t slow_syncs;        /* that took 2 s or more while writes arrived */
+	_Atomic uint64_t write_us, sync_us; /* the longest since the reader cleared them */
+	_Atomic int error;                  /* errno of the last write or sync; 0: it worked */
+	_Atomic bool lost;                  /* it has given the file up */
 	_Atomic bool syncing;
 	struct activity sync_activity; /* only a sync ends a step */
 	struct activity activity;      /* each write and each sync ends a step */
 	/* Only the writer uses these. */
-	_Alignas(64) int fd;         /* -1: none is open */
+	alignas(64) int fd;          /* -1: none is open */
 	bool follows;                /* it appends the stream to fd */
 	bool is_complete;            /* the thread has ended, and the file has the whole stream */
 	struct aof_folder folder;    /* of the last AOF_ORDER_START; else its path is empty */

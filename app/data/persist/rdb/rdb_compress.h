@@ -6,7 +6,6 @@
  * their items are compressed together. The memory that it needs does not depend on the data.
  */
 #pragma once
-#include <stdbool.h>
 #include <stdint.h>
 
 #include "proto/base/span.h"

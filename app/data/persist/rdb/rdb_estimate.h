@@ -9,7 +9,6 @@
  * It touches no keyspace, and so needs no barrier.
  */
 #pragma once
-#include <stdbool.h>
 #include <stdint.h>
 
 #include "app/db/cmd/values/rdb_value.h"

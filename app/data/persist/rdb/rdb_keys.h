@@ -8,7 +8,6 @@
  * Called where all keyspaces may be touched: inside a barrier, or before the lcores run.
  */
 #pragma once
-#include <stdbool.h>
 #include <stdint.h>
 
 #include "app/data/persist/rdb/rdb_estimate.h"

@@ -1,7 +1,6 @@
 /* app/data/repl/primary/psync.h - whether a replica that names a history and an offset can go on
  * from there. */
 #pragma once
-#include <stdbool.h>
 #include <stdint.h>
 
 #include "proto/base/span.h"

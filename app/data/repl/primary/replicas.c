@@ -25,7 +25,7 @@
 #define VERSION_OF_HANDOVER  9 /* of Valkey: it obeys CLUSTER FAILOVER FORCE REPLICAID */
 #define SYNC_DELAY_DEFAULT_S 5 /* of repl-diskless-sync-delay */
 
-_Static_assert(REPL_REPLICAS_MAX <= 64, "good_replicas has a bit for each");
+static_assert(REPL_REPLICAS_MAX <= 64, "good_replicas has a bit for each");
 
 static struct replica *
 find(const struct repl_lcore *l, const struct client *client)

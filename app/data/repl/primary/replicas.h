@@ -6,7 +6,6 @@
  */
 #pragma once
 #include <stdatomic.h>
-#include <stdbool.h>
 #include <stdint.h>
 
 #include "proto/base/shared_words.h"
@@ -46,7 +45,7 @@ enum replica_cut {
 /* What all lcores may know of a replica. Written by the lcore that sends to
  * it: number first, state last. */
 struct replica_entry {
-	_Alignas(64) _Atomic uint8_t state; /* enum replica_state */
+	alignas(64) _Atomic uint8_t state; /* enum replica_state */
 	_Atomic bool taken; /* some lcore has this place, though the state may be free already */
 	/* If it is free: enum replica_cut; CUT_COUNT: the replica has disconnected. */
 	_Atomic uint8_t why;

@@ -10,7 +10,6 @@
  * such sync.
  */
 #pragma once
-#include <stdbool.h>
 
 struct repl_lcore;
 struct replica;

@@ -7,7 +7,7 @@
 
 #define PREFERENCE_US 1000000 /* how long a replica of better priority may take to catch up */
 
-_Static_assert(REPL_REPLICAS_MAX <= 64, "shutdown_wait.examined has a bit for each replica");
+static_assert(REPL_REPLICAS_MAX <= 64, "shutdown_wait.examined has a bit for each replica");
 
 static bool
 must_wait(const struct repl *repl, uint64_t now_us)

@@ -5,7 +5,6 @@
  * The state is written by data lcore 1, or inside a barrier.
  */
 #pragma once
-#include <stdbool.h>
 #include <stdint.h>
 
 struct repl_lcore;

@@ -1,7 +1,6 @@
 /* app/data/repl/replica/sync.h - the link to our primary: handshake, full or partial sync, stream,
  * ACKs. Only data lcore 1 has one; its state is in sync_state.h. */
 #pragma once
-#include <stdbool.h>
 #include <stddef.h>
 #include <stdint.h>
 

@@ -16,7 +16,7 @@
 #define SYNC_READ_MAX    ((size_t)256 * 1024) /* bytes taken from the connection at once */
 #define SYNC_READ_PER_US 4096u /* ... and for each microsecond of the stream's share */
 
-_Static_assert(PRIMARY_ID_LEN == REPL_ID_LEN, "ids and marks are copied from lines");
+static_assert(PRIMARY_ID_LEN == REPL_ID_LEN, "ids and marks are copied from lines");
 
 enum greeting {
 	GREET_PING,

@@ -12,7 +12,6 @@
  * Only data lcore 1 calls these functions.
  */
 #pragma once
-#include <stdbool.h>
 #include <stdint.h>
 
 #include "app/data/repl/replica/sync_end.h"

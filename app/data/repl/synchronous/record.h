@@ -7,7 +7,6 @@
  * stream runs it as an ordinary PING.
  */
 #pragma once
-#include <stdbool.h>
 #include <stddef.h>
 #include <stdint.h>
 

@@ -1,7 +1,6 @@
 /* app/data/repl/synchronous/sync_info.h - a field of sync-replication in INFO that others need
  * too. */
 #pragma once
-#include <stdbool.h>
 
 struct repl_lcore;
 

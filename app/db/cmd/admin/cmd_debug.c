@@ -522,7 +522,7 @@ is_restart(const struct call *call)
 static void
 debug_restart(struct server *server, struct call *call, struct resp_writer *w)
 {
-	_Static_assert(SHUTDOWN_RESTART >> RESTART_DELAY_SHIFT == 0, "the delay has its own bits");
+	static_assert(SHUTDOWN_RESTART >> RESTART_DELAY_SHIFT == 0, "the delay has its own bits");
 	bool graceful = span_is(call->argv[1], "restart");
 	int64_t ms = 0;
 	if (call->argc > 2 && (!number_parse(call->argv[2].at, call->argv[2].len, &ms) ||

@@ -1,6 +1,5 @@
 /* app/db/cmd/clients/cmd_tracking.h - the subcommands of CLIENT for client-side caching. */
 #pragma once
-#include <stdbool.h>
 
 struct call;
 struct resp_writer;

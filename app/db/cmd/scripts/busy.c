@@ -123,7 +123,7 @@ struct note {
 	uint64_t len;
 	uint8_t text[SCRIPT_NOTE_MAX];
 };
-_Static_assert(sizeof(struct note) == sizeof(((struct script_note *)0)->words), "one for each");
+static_assert(sizeof(struct note) == sizeof(((struct script_note *)0)->words), "one for each");
 
 static void
 show_call(struct scripting *s)

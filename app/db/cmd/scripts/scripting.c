@@ -18,7 +18,7 @@
 /* The limit for one interpreter. Scripts need more only if they store data in it. */
 #define MEMORY_MAX ((size_t)256 << 20)
 /* Lua's lexer copies a long bracket into this memory, and doubles its length in an int. */
-_Static_assert(MEMORY_MAX <= INT32_MAX / 4, "only this limit guards against CVE-2025-46819");
+static_assert(MEMORY_MAX <= INT32_MAX / 4, "only this limit guards against CVE-2025-46819");
 
 /* ---- what the interpreter asks for ---- */
 

@@ -10,7 +10,6 @@
  * - A range is its first and last bit, both included.
  */
 #pragma once
-#include <stdbool.h>
 #include <stdint.h>
 
 #include "proto/base/span.h"
@@ -42,5 +41,5 @@ int64_t bits_read(struct span bytes, const struct bit_field *field);
 void bits_write(uint8_t *bytes, const struct bit_field *field, int64_t value);
 /* Sets *out to what the field holds after start + by. start of an unsigned field is taken modulo
  * 2^64. Returns false if the sum overflows under BIT_FAIL. */
-bool bits_add(const struct bit_field *field, enum bit_overflow overflow, int64_t start, int64_t by,
-	      int64_t *out) __attribute__((warn_unused_result));
+[[nodiscard]] bool bits_add(const struct bit_field *field, enum bit_overflow overflow,
+			    int64_t start, int64_t by, int64_t *out);

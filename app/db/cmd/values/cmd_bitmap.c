@@ -1,5 +1,6 @@
 /* app/db/cmd/values/cmd_bitmap.c - strings as bitmaps: GETBIT to BITFIELD. Arguments are checked in
  * the order of Redis 7.0. */
+#include <stdckdint.h>
 #include <string.h>
 
 #include "app/db/cmd/command.h"
@@ -19,8 +20,8 @@ take_bit_offset(uint64_t len_max, struct span word, unsigned width, uint64_t *of
 	int64_t value;
 	bool times = width > 0 && word.len > 0 && word.at[0] == '#';
 	bool fits = number_parse(word.at + times, word.len - times, &value) &&
-		    (!times || !__builtin_mul_overflow(value, (int64_t)width, &value)) &&
-		    value >= 0 && (uint64_t)value >> 3 < len_max;
+		    (!times || !ckd_mul(&value, value, (int64_t)width)) && value >= 0 &&
+		    (uint64_t)value >> 3 < len_max;
 	if (!fits) {
 		resp_error(w, ERROR_BIT_OFFSET);
 		return false;

@@ -1,5 +1,6 @@
 /* app/db/cmd/values/cmd_hash.c - hashes. */
 #include <math.h>
+#include <stdckdint.h>
 
 #include "app/db/cmd/values/hash_fields.h"
 #include "app/db/exec/table/command_list.h"
@@ -284,7 +285,7 @@ cmd_hincrby(struct server *server, struct call *call, struct resp_writer *w)
 		resp_error(w, "ERR hash value is not an integer");
 		return;
 	}
-	if (__builtin_add_overflow(value, by, &value)) {
+	if (ckd_add(&value, value, by)) {
 		resp_error(w, "ERR increment or decrement would overflow");
 		return;
 	}

@@ -16,7 +16,7 @@
 #include "proto/base/number.h"
 
 /* A long double holds every 64-bit integer exactly, so both kinds of number use it. */
-_Static_assert(LDBL_MANT_DIG >= 64, "an int64_t fits into a long double");
+static_assert(LDBL_MANT_DIG >= 64, "an int64_t fits into a long double");
 
 struct increment {
 	bool has_amount, is_float;

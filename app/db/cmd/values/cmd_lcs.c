@@ -7,6 +7,7 @@
  * says whether longest() is the same as to its left. A row of those bits follows from the one above
  * it by an addition (H. Hyyro, "Bit-parallel LCS-length computation revisited", 2004).
  */
+#include <stdckdint.h>
 #include <string.h>
 
 #include "app/db/cmd/command.h"
@@ -161,7 +162,7 @@ take_table(struct server *server, const struct call *call, struct lcs *l, struct
 {
 	struct allocator *a = server->allocator;
 	size_t cells;
-	if (__builtin_mul_overflow(l->a.len + 1, l->b.len + 1, &cells) ||
+	if (ckd_mul(&cells, l->a.len + 1, l->b.len + 1) ||
 	    cells > string_limit(server, call->session) / sizeof(uint32_t)) {
 		resp_error(w, "ERR Insufficient memory, transient memory for LCS exceeds "
 			      "proto-max-bulk-len");

@@ -1,6 +1,7 @@
 /* app/db/cmd/values/cmd_string.c - strings. */
 #include <errno.h>
 #include <math.h>
+#include <stdckdint.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
@@ -586,7 +587,7 @@ add(struct server *server, struct call *call, int64_t by, struct resp_writer *w)
 		resp_error(w, ERROR_NOT_INTEGER);
 		return;
 	}
-	if (__builtin_add_overflow(value, by, &value)) {
+	if (ckd_add(&value, value, by)) {
 		resp_error(w, "ERR increment or decrement would overflow");
 		return;
 	}

@@ -1,5 +1,7 @@
 /* app/db/cmd/values/cmd_walk.c - commands about all keys: KEYS, SCAN, RANDOMKEY and DBSIZE. At an
  * lcore's own port they see only the slots that are announced for that port. */
+#include <stdckdint.h>
+
 #include "app/db/cmd/values/key_scan.h"
 #include "app/db/exec/table/command_list.h"
 #include "app/db/store/keyspace_hide.h"
@@ -161,8 +163,7 @@ take_cursor(struct span word, uint64_t *cursor)
 		return false;
 	for (*cursor = 0; i < end; i++) {
 		unsigned digit = word.at[i] - '0';
-		if (digit > 9 || __builtin_mul_overflow(*cursor, 10, cursor) ||
-		    __builtin_add_overflow(*cursor, digit, cursor))
+		if (digit > 9 || ckd_mul(cursor, *cursor, 10) || ckd_add(cursor, *cursor, digit))
 			return false;
 	}
 	*cursor = minus ? -*cursor : *cursor;
@@ -211,7 +212,7 @@ key_scan_reply(struct server *server, const struct call *call, const struct key_
 	struct walk walk = {.server = server, .options = scan->options};
 	struct scan_place at = scan->from;
 	int64_t buckets, count = scan->options.count;
-	if (__builtin_mul_overflow(count, SCAN_BUCKETS_PER_COUNT, &buckets))
+	if (ckd_mul(&buckets, count, SCAN_BUCKETS_PER_COUNT))
 		buckets = INT64_MAX;
 	while (seek(server, call, &at) && at.slot < scan->end && buckets-- > 0 &&
 	       walk.seen < (uint64_t)count && server_lock(server, at.slot))

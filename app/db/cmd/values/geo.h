@@ -7,7 +7,6 @@
  * order of cells are those of Redis 7.0, so that the replies are the same.
  */
 #pragma once
-#include <stdbool.h>
 #include <stdint.h>
 
 #define GEO_LONGITUDE_MAX 180.0

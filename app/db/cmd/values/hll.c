@@ -3,6 +3,7 @@
 #include "app/db/cmd/values/hll.h"
 
 #include <math.h>
+#include <stdckdint.h>
 #include <string.h>
 
 #include "app/db/cmd/values/vectors.h"
@@ -339,7 +340,7 @@ second_bytes(uint64_t wide, bool *second)
 	const uint64_t even = 0x5555555555555555u;
 	wide &= ~(uint64_t)*second;
 	uint64_t behind = wide << 1 | *second, sum;
-	*second = __builtin_add_overflow(wide & ~behind & ~even, wide, &sum);
+	*second = ckd_add(&sum, wide & ~behind & ~even, wide);
 	return (even ^ sum << 1) & behind;
 }
 

@@ -14,7 +14,6 @@
  * so they detect corrupt values.
  */
 #pragma once
-#include <stdbool.h>
 #include <stddef.h>
 #include <stdint.h>
 

@@ -4,7 +4,7 @@
 
 #include "proto/base/assert.h"
 
-_Static_assert(STREAM_ID_SIZE == RDB_STREAM_ID_SIZE, "an ID is 16 bytes");
+static_assert(STREAM_ID_SIZE == RDB_STREAM_ID_SIZE, "an ID is 16 bytes");
 
 /* ---- writing ---- */
 

@@ -12,7 +12,6 @@
  * entries is left out, entries-added is at most INT64_MAX, and entries-read at most entries-added.
  */
 #pragma once
-#include <stdbool.h>
 #include <stddef.h>
 #include <stdint.h>
 

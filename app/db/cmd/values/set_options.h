@@ -1,7 +1,6 @@
 /* app/db/cmd/values/set_options.h - the options of SET, GETEX, MSETEX, HSETEX, HGETEX and EXPIRE:
  * conditions and expiry. */
 #pragma once
-#include <stdbool.h>
 #include <stdint.h>
 
 #include "proto/base/span.h"

@@ -328,7 +328,7 @@ lay_out_long(struct transfer *t, struct blob *blob, size_t from)
 	add_piece(t, (struct span){blob->bytes, blob->len});
 	t->footer = (uint8_t *)t->text + from;
 	add_text(t, SPAN("0123456789")); /* the footer's place */
-	_Static_assert(RDB_DUMP_FOOTER_SIZE == 10, "version and checksum");
+	static_assert(RDB_DUMP_FOOTER_SIZE == 10, "version and checksum");
 	return from;
 }
 

@@ -34,7 +34,6 @@
  * caller unlocks.
  */
 #pragma once
-#include <stdbool.h>
 #include <stddef.h>
 #include <stdint.h>
 

@@ -6,7 +6,6 @@
  * AVX2 takes the bulk of the bytes if the processor has it, and the portable form takes the rest.
  */
 #pragma once
-#include <stdbool.h>
 
 #ifdef __x86_64__
 #include <immintrin.h>

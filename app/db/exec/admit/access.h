@@ -10,8 +10,6 @@
  *   SELECT of a restricted session stands alone, and inside MULTI the queued SELECT commands count.
  */
 #pragma once
-#include <stdbool.h>
-
 #include "app/db/acl/check.h"
 #include "app/db/exec/server.h"
 

@@ -9,8 +9,6 @@
  * The struct changes only inside a barrier.
  */
 #pragma once
-#include <stdbool.h>
-
 #include "proto/bus/msg.h"
 
 struct call;

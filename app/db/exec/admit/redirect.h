@@ -5,8 +5,6 @@
  * is here decides between serving, -ASK and -TRYAGAIN. The server's group must have a slot table.
  */
 #pragma once
-#include <stdbool.h>
-
 #include "app/db/exec/admit/refusal.h"
 #include "app/db/exec/server.h"
 

@@ -2,8 +2,6 @@
  * static strings in the words of Redis, and are checked in its order. Call these on the lcore of
  * the server. */
 #pragma once
-#include <stdbool.h>
-
 #include "app/db/exec/admit/refusal.h"
 #include "app/db/exec/server.h"
 

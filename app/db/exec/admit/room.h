@@ -5,7 +5,6 @@
  * What a command or a script computes from other values is left to the overdraft.
  */
 #pragma once
-#include <stdbool.h>
 #include <stddef.h>
 #include <stdint.h>
 

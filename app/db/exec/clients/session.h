@@ -5,7 +5,6 @@
  * They are also found by their ID, and by their user (users.c).
  */
 #pragma once
-#include <stdbool.h>
 #include <stddef.h>
 #include <stdint.h>
 #include <sys/queue.h>

@@ -9,8 +9,6 @@
  *   or if it has a subscription that is no longer allowed.
  */
 #pragma once
-#include <stdbool.h>
-
 #include "app/db/acl/setup.h"
 #include "app/db/exec/server.h"
 

@@ -20,7 +20,6 @@
  * - Functions that take a key mean that of the selected database.
  */
 #pragma once
-#include <stdbool.h>
 #include <stdint.h>
 #include <sys/queue.h>
 

@@ -14,7 +14,6 @@
  * command.
  */
 #pragma once
-#include <stdbool.h>
 #include <stdint.h>
 
 #include "app/db/config/notify_classes.h"

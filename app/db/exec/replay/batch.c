@@ -16,7 +16,7 @@
 #define LOCKS_AHEAD  12u /* are prefetched, since they were last used by other lcores */
 #define ORDERED_BIT  (UINT64_C(1) << BATCH_ORDERED)
 
-_Static_assert(PLAN_WEIGHT_MAX / SHARE_WEIGHT <= BATCH_RANGES, "each share has a range");
+static_assert(PLAN_WEIGHT_MAX / SHARE_WEIGHT <= BATCH_RANGES, "each share has a range");
 
 /* ---- locking ---- */
 

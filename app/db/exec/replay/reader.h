@@ -13,7 +13,6 @@
  * - The time is linear in the number of bytes, however they are cut.
  */
 #pragma once
-#include <stdbool.h>
 #include <stdint.h>
 
 #include "app/db/store/buffer.h"

@@ -7,7 +7,6 @@
  * logged it. Without memory nothing is logged.
  */
 #pragma once
-#include <stdbool.h>
 #include <stdint.h>
 #include <sys/queue.h>
 

@@ -1,7 +1,6 @@
 /* app/db/exec/stats/private_words.h - which words of a call MONITOR and SLOWLOG leave
  * out: passwords, as Redis does. */
 #pragma once
-#include <stdbool.h>
 #include <stdint.h>
 
 struct call;

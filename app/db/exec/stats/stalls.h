@@ -5,7 +5,6 @@
  * it reports itself there, as commands do, or the thread was preempted.
  */
 #pragma once
-#include <stdbool.h>
 #include <stdint.h>
 
 struct server;

@@ -15,7 +15,6 @@
  *   GET of a blob can exceed one, and reports that itself.
  */
 #pragma once
-#include <stdbool.h>
 #include <stdint.h>
 
 #define TIMING_TOGETHER_US    1000

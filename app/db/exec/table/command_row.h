@@ -7,7 +7,6 @@
  * no change there.
  */
 #pragma once
-#include <stdbool.h>
 #include <stdint.h>
 
 #include "proto/base/span.h"
@@ -159,7 +158,7 @@ struct key_spec {
 };
 
 struct command {
-	_Alignas(64) const char *name; /* lower case */
+	alignas(64) const char *name; /* lower case */
 	void (*run)(struct server *server, struct call *call, struct resp_writer *w);
 	int16_t arity; /* counts the name; -n means at least n */
 	uint32_t flags;

@@ -4,7 +4,6 @@
  * server needs from the handlers' side, in server_options.commands.
  */
 #pragma once
-#include <stdbool.h>
 #include <stdint.h>
 
 #include "app/db/acl/catalog.h"

@@ -315,7 +315,7 @@ names_one_member(const struct call *call)
 static NOINLINE void
 prefetch_members(struct server *server, const struct call *calls, size_t count)
 {
-	_Static_assert(KEY_GROUP_MAX <= TREE_GROUP_MAX, "one lookahead takes them all");
+	static_assert(KEY_GROUP_MAX <= TREE_GROUP_MAX, "one lookahead takes them all");
 	uint32_t left = 0;
 	for (size_t i = 0; i < count; i++)
 		left |= (uint32_t)names_one_member(&calls[i]) << i;

@@ -2,7 +2,6 @@
  * container's row, which says the rest.
  */
 #pragma once
-#include <stdbool.h>
 #include <stdint.h>
 
 #include "proto/base/span.h"

@@ -22,7 +22,6 @@
  * - Keys are tracked by name, whatever their database.
  */
 #pragma once
-#include <stdbool.h>
 #include <stdint.h>
 #include <sys/queue.h>
 

@@ -5,7 +5,6 @@
  * refuse an explicit bind() by another program, and end with the process.
  */
 #pragma once
-#include <stdbool.h>
 #include <stdint.h>
 
 #include "proto/base/networks.h"

@@ -6,7 +6,6 @@
  */
 #pragma once
 #include <stdatomic.h>
-#include <stdbool.h>
 
 #include "app/net/port/xdp/maps.h"
 #include "proto/inet/flow.h"

@@ -16,11 +16,11 @@
 #define HAS_FRAGS (1u << 5) /* BPF_F_XDP_HAS_FRAGS of Linux 5.18 */
 #define ONE_TAKEN (-ECANCELED)
 
-_Static_assert(sizeof(struct xdp_record) == sizeof(struct xdp_syn) &&
-		       offsetof(struct xdp_record, frame) == offsetof(struct xdp_syn, frame),
-	       "a record is copied whole");
-_Static_assert((int)XDP_IPV4 == (int)ADDRESS_IPV4 && (int)XDP_IPV6 == (int)ADDRESS_IPV6,
-	       "they index the addresses");
+static_assert(sizeof(struct xdp_record) == sizeof(struct xdp_syn) &&
+		      offsetof(struct xdp_record, frame) == offsetof(struct xdp_syn, frame),
+	      "a record is copied whole");
+static_assert((int)XDP_IPV4 == (int)ADDRESS_IPV4 && (int)XDP_IPV6 == (int)ADDRESS_IPV6,
+	      "they index the addresses");
 
 static int
 load_object(struct xdp_program *p, uint32_t flags)

@@ -43,8 +43,8 @@ struct xdp_layout { /* from the port's plan */
 };
 
 struct xdp_queue {
-	_Alignas(64) unsigned next; /* the socket to read first, so that none starves */
-	int epoll_fd;               /* readable while one of its sockets is; -1: not wanted */
+	alignas(64) unsigned next; /* the socket to read first, so that none starves */
+	int epoll_fd;              /* readable while one of its sockets is; -1: not wanted */
 	struct sender sender;
 };
 

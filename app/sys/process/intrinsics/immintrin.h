@@ -6,7 +6,7 @@
  */
 #pragma once
 
-#if defined(__x86_64__) && __GNUC__ >= 11 && !defined(RTE_MEMCPY_AVX512)
+#if defined(__x86_64__) && !defined(__clang__) && !defined(RTE_MEMCPY_AVX512)
 #include <nmmintrin.h>
 #include <x86gprintrin.h>
 

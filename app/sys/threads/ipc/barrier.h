@@ -27,7 +27,6 @@
  */
 #pragma once
 #include <stdatomic.h>
-#include <stdbool.h>
 #include <stdint.h>
 
 #define BARRIER_LCORES_MAX 16
@@ -37,15 +36,15 @@
 
 struct barrier {
 	unsigned count;
-	bool shares_cores;                   /* there are more lcores than cores for them */
-	_Alignas(64) _Atomic unsigned actor; /* 0: no lcore asks */
-	_Atomic unsigned wakeups;            /* changes when an actor that sleeps has to look */
-	_Atomic unsigned late, closed;       /* a bit for each lcore (rule "Late lcores") */
-	_Atomic unsigned failures;           /* waits that have ended in vain for this actor */
-	_Atomic unsigned deadlines;          /* the same for all actors so far; it wraps */
-	_Atomic uint64_t asked;              /* requests so far */
+	bool shares_cores;                  /* there are more lcores than cores for them */
+	alignas(64) _Atomic unsigned actor; /* 0: no lcore asks */
+	_Atomic unsigned wakeups;           /* changes when an actor that sleeps has to look */
+	_Atomic unsigned late, closed;      /* a bit for each lcore (rule "Late lcores") */
+	_Atomic unsigned failures;          /* waits that have ended in vain for this actor */
+	_Atomic unsigned deadlines;         /* the same for all actors so far; it wraps */
+	_Atomic uint64_t asked;             /* requests so far */
 	struct {
-		_Alignas(64) _Atomic unsigned state;
+		alignas(64) _Atomic unsigned state;
 		_Atomic unsigned asleep; /* 1: it sleeps while it waits, and must be woken */
 		_Atomic uint64_t since;  /* the number of its request; 0: it has none */
 		bool takes;              /* from barrier_take() to barrier_leave() */

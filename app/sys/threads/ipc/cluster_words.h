@@ -2,7 +2,6 @@
  * as mail between the control lcore and data lcore 1 (MAIL_CLUSTER_WORDS). A single word for the
  * control lcore is the list of open slots in a snapshot. Any lcore may call this. */
 #pragma once
-#include <stdbool.h>
 #include <stdint.h>
 
 #include "proto/base/span.h"

@@ -20,9 +20,9 @@
 
 #define MAIL_AHEAD 8 /* mails taken from a ring at once: each dequeue writes a shared cache line */
 
-_Static_assert(sizeof(struct mail) == 32, "rte_ring copies multiples of four bytes");
-_Static_assert((MAIL_RING_SIZE & (MAIL_RING_SIZE - 1)) == 0, "rte_ring wants a power of two");
-_Static_assert(MAIL_LCORES_MAX == MESSAGE_SENDERS_MAX, "every lcore has an inbox");
+static_assert(sizeof(struct mail) == 32, "rte_ring copies multiples of four bytes");
+static_assert((MAIL_RING_SIZE & (MAIL_RING_SIZE - 1)) == 0, "rte_ring wants a power of two");
+static_assert(MAIL_LCORES_MAX == MESSAGE_SENDERS_MAX, "every lcore has an inbox");
 
 struct lookahead { /* mails that were taken from one ring and not returned yet */
 	unsigned next, count;
@@ -31,11 +31,11 @@ struct lookahead { /* mails that were taken from one ring and not returned yet *
 
 /* An inbox belongs to one receiver. Senders only read its pointers to the rings, and count. */
 struct inbox {
-	_Alignas(RTE_CACHE_LINE_SIZE) unsigned queued; /* mails in all lookaheads */
-	struct rte_ring *rings[MAIL_LCORES_MAX];       /* [from] */
+	alignas(RTE_CACHE_LINE_SIZE) unsigned queued; /* mails in all lookaheads */
+	struct rte_ring *rings[MAIL_LCORES_MAX];      /* [from] */
 	struct lookahead lookaheads[MAIL_LCORES_MAX];
 	/* The number of the latest mail. The TSC would give no order where cores disagree. */
-	_Alignas(RTE_CACHE_LINE_SIZE) _Atomic uint64_t sent;
+	alignas(RTE_CACHE_LINE_SIZE) _Atomic uint64_t sent;
 };
 
 struct mailboxes {

@@ -14,7 +14,6 @@
  * - Published messages need no ring: each lcore has an inbox for them (messages.h).
  */
 #pragma once
-#include <stdbool.h>
 #include <stdint.h>
 
 #include "app/sys/threads/idle.h"

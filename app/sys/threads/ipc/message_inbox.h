@@ -2,7 +2,6 @@
  * senders. A position counts all bytes that a queue has ever had. */
 #pragma once
 #include <stdatomic.h>
-#include <stdbool.h>
 #include <stdint.h>
 
 #define MESSAGE_SENDERS_MAX 16u
@@ -12,20 +11,20 @@
 
 struct message_queue {
 	/* The sender writes these. It changes first only while all has been read. */
-	_Alignas(64) _Atomic uint64_t end;
+	alignas(64) _Atomic uint64_t end;
 	struct message_block *first; /* it begins at first_at */
 	uint64_t first_at;
 	/* The receiver writes these. */
-	_Alignas(64) _Atomic uint64_t read;
+	alignas(64) _Atomic uint64_t read;
 	struct message_block *block; /* that has the last message which was read */
 };
 
 struct message_inbox {
-	_Alignas(64) _Atomic uint64_t posted; /* numbers the batches of all senders, from 1 */
-	_Atomic uint32_t senders;             /* a bit for each that has ever posted */
-	_Atomic bool lost;           /* a message was lost, so all subscribers must be closed */
-	_Alignas(64) uint64_t begun; /* batches whose first message has been read */
-	bool stopped;                /* the receiver has left a message */
+	alignas(64) _Atomic uint64_t posted; /* numbers the batches of all senders, from 1 */
+	_Atomic uint32_t senders;            /* a bit for each that has ever posted */
+	_Atomic bool lost;          /* a message was lost, so all subscribers must be closed */
+	alignas(64) uint64_t begun; /* batches whose first message has been read */
+	bool stopped;               /* the receiver has left a message */
 	struct message_queue from[MESSAGE_SENDERS_MAX];
 };
 

@@ -23,7 +23,7 @@ struct message_block {
 static size_t
 size_of(const struct message *message)
 {
-	const size_t step = _Alignof(struct message_head);
+	const size_t step = alignof(struct message_head);
 	return sizeof(struct message_head) +
 	       (message->channel.len + message->text.len + step - 1) / step * step;
 }

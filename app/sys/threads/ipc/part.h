@@ -4,7 +4,6 @@
  * receiver mails a used part back (MAIL_PART_DONE), and the lcore that allocated it frees it.
  */
 #pragma once
-#include <stdbool.h>
 #include <stddef.h>
 #include <stdint.h>
 

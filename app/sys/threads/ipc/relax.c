@@ -14,7 +14,7 @@
 #define POLITE         200   /* after so many polls the core is offered to other threads */
 #define BRIEF_SLEEP_NS 50000 /* the kernel's default timer slack; less would gain little */
 
-_Static_assert(sizeof(_Atomic unsigned) == 4, "futex(2) compares four bytes");
+static_assert(sizeof(_Atomic unsigned) == 4, "futex(2) compares four bytes");
 
 void
 relax(unsigned spins)

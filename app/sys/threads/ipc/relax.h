@@ -9,7 +9,6 @@
  */
 #pragma once
 #include <stdatomic.h>
-#include <stdbool.h>
 
 /* Pauses between two polls. looks is the number of polls that have failed so far. */
 void relax(unsigned spins);

@@ -4,7 +4,6 @@
  * meets one ends there and counts in the rate, but does not fail the run.
  */
 #pragma once
-#include <stdbool.h>
 
 /* Returns the name of the known failure whose cause the violation states, or NULL. */
 const char *known_failure_in(const char *violation);

@@ -1,6 +1,5 @@
 /* tests/sim/node/chaos/operators.h - what an operator does after a fault, by the manual's steps. */
 #pragma once
-#include <stdbool.h>
 
 /* Sends CLUSTER FAILOVER TAKEOVER to the best replica outside the zone, for each primary in it. */
 void operators_take_over(unsigned zone);

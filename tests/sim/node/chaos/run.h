@@ -3,7 +3,6 @@
  *     plan.h --> { reshard.h and faults.h, beside clients.h --> recovery.h } for each round
  */
 #pragma once
-#include <stdbool.h>
 #include <stdint.h>
 
 #include "tests/sim/node/caller.h"

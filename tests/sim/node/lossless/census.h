@@ -6,7 +6,6 @@
  * checked. Nothing is excused with appendfsync always.
  */
 #pragma once
-#include <stdbool.h>
 #include <stdint.h>
 
 #include "tests/sim/node/lossless/workload.h"

@@ -1,7 +1,6 @@
 /* tests/sim/node/lossless/faults.h - the episodes of which a seed consists. Each begins with a
  * settled shard. The caller ends the faults that an episode leaves behind. */
 #pragma once
-#include <stdbool.h>
 #include <stdint.h>
 
 #include "tests/sim/node/lossless/census.h"

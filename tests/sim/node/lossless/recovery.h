@@ -4,8 +4,6 @@
  * All of them must then say why, and it must recover when the directive is set.
  */
 #pragma once
-#include <stdbool.h>
-
 #include "tests/sim/node/lossless/faults.h"
 
 /* Returns the primary's set, or 0 if the set is changing or the primary refuses writes or does not

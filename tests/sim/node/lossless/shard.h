@@ -8,7 +8,6 @@
  * reaches both can win an election.
  */
 #pragma once
-#include <stdbool.h>
 #include <stdint.h>
 
 #include "tests/sim/node/host.h"

@@ -8,7 +8,6 @@
  * member's replication stream before any frame shows it.
  */
 #pragma once
-#include <stdbool.h>
 #include <stddef.h>
 #include <stdint.h>
 #include <stdio.h>

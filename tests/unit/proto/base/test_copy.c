@@ -8,7 +8,7 @@
 
 #define SIZE (4 * COPY_STREAMING_MIN)
 
-static _Alignas(64) uint8_t ours[SIZE], libc[SIZE];
+static alignas(64) uint8_t ours[SIZE], libc[SIZE];
 
 static void
 fill(void)

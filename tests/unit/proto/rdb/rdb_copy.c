@@ -8,7 +8,6 @@
  * DIGEST in both has checked our reading of every one. Prints how many keys, and exits 1 with the
  * reason if the file is refused, or if the size counted beforehand is not the size written.
  */
-#include <stdbool.h>
 #include <stdint.h>
 #include <stdio.h>
 #include <stdlib.h>

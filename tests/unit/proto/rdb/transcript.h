@@ -6,7 +6,6 @@
  * the cut and the scratch memory.
  */
 #pragma once
-#include <stdbool.h>
 #include <stddef.h>
 #include <stdint.h>
 

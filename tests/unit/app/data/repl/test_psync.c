@@ -13,7 +13,7 @@
 #define OLD_ID   "1111111111111111111111111111111111111111"
 #define NEW_ID   "2222222222222222222222222222222222222222"
 
-static _Alignas(64) uint8_t memory[SEGMENTS * SEGMENT];
+static alignas(64) uint8_t memory[SEGMENTS * SEGMENT];
 static struct repl repl;
 
 /* A replica that took over after the old history's byte 1000, and wrote 1000 more. */

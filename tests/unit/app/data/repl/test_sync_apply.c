@@ -55,7 +55,7 @@ static struct allocator allocators[SERVER_GROUP_MAX];
 static struct idle idles[SERVER_GROUP_MAX];
 static unsigned barriers, batches, wakes[SERVER_GROUP_MAX];
 static struct prng helpers;
-static _Alignas(64) uint8_t memory[SEGMENTS * SEGMENT];
+static alignas(64) uint8_t memory[SEGMENTS * SEGMENT];
 
 /* ---- the model ---- */
 

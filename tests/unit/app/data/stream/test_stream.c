@@ -14,7 +14,7 @@
 #define MOST      (OWN + ON_DEMAND - STREAM_LCORES_MAX)
 #define BACKLOG   (3u * SEGMENT)
 
-static _Alignas(64) uint8_t own[OWN * SEGMENT], on_demand[ON_DEMAND * SEGMENT];
+static alignas(64) uint8_t own[OWN * SEGMENT], on_demand[ON_DEMAND * SEGMENT];
 static struct stream stream;
 static unsigned released;
 

@@ -91,7 +91,7 @@ static inline bool
 default_room(struct resp_writer *w, size_t need)
 {
 	(void)need;
-	static _Thread_local uint8_t discarded[RESP_ROOM_MAX];
+	static thread_local uint8_t discarded[RESP_ROOM_MAX];
 	w->at = discarded;
 	w->end = discarded + sizeof(discarded);
 	return true;
@@ -101,7 +101,7 @@ static inline struct resp_writer *
 default_writer(struct session *session)
 {
 	static const struct resp_sink sink = {default_room, NULL};
-	static _Thread_local struct resp_writer w;
+	static thread_local struct resp_writer w;
 	w = (struct resp_writer){.sink = &sink, .protocol = session->protocol};
 	return &w;
 }

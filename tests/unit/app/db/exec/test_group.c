@@ -30,7 +30,7 @@ teardown(void)
 /* What the shares of a gathered command have written (app/db/exec/gather.h). */
 static uint8_t body[SESSION_FIXTURE_REPLY_MAX], piece[SESSION_FIXTURE_REPLY_MAX];
 static size_t body_len;
-static _Alignas(16) uint8_t sums[SESSION_FIXTURE_REPLY_MAX];
+static alignas(16) uint8_t sums[SESSION_FIXTURE_REPLY_MAX];
 
 static void
 append_body(struct gathered *g, struct resp_writer *w)

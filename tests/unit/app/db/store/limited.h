@@ -1,7 +1,6 @@
 /* tests/unit/app/db/store/limited.h - an allocator that counts calls and bytes in use, and fails
  * when a test asks for it. */
 #pragma once
-#include <stdbool.h>
 #include <stdint.h>
 #include <stdlib.h>
 

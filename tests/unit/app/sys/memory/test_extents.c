@@ -1,7 +1,6 @@
 /* tests/unit/app/sys/memory/test_extents.c - free ranges against a map of pages. */
 #include "app/sys/memory/extents.h"
 
-#include <stdbool.h>
 #include <stdint.h>
 #include <string.h>
 
@@ -10,7 +9,7 @@
 
 #define PAGES 256u
 
-static _Alignas(16 * EXTENT_PAGE) uint8_t memory[PAGES][EXTENT_PAGE];
+static alignas(16 * EXTENT_PAGE) uint8_t memory[PAGES][EXTENT_PAGE];
 
 START_TEST(the_smallest_range_that_fits_is_taken)
 {

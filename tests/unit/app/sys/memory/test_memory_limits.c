@@ -2,7 +2,6 @@
  * makes up. Their names and meanings are those of the kernel's admin-guide/cgroup-v2.rst. */
 #include "app/sys/memory/memory_limits.h"
 
-#include <stdbool.h>
 #include <stdio.h>
 #include <string.h>
 
