@@ -55,7 +55,7 @@ session_fixture_open(struct session_fixture *t, struct server_group *group, unsi
 		.allocator = &t->memory.table,
 		.unix_ms = SESSION_FIXTURE_UNIX_MS,
 		.seed = member + 1,
-		.hash_secret = "sixteen bytes ok",
+		.hash_secret = "a secret of 16.",
 		.version = "test",
 		.group = group,
 		.member = member,

@@ -42,7 +42,7 @@ value_of(uint32_t n)
 static struct keyspace *
 filled(void)
 {
-	static const uint8_t secret[16] = "sixteen bytes ok";
+	static const uint8_t secret[16] = "a secret of 16.";
 	struct key key;
 	char name[NAME_SIZE];
 	limited_init(&memory);
@@ -127,7 +127,7 @@ END_TEST
 
 START_TEST(a_pass_skips_a_database_that_is_flushed_meanwhile)
 {
-	static const uint8_t secret[16] = "sixteen bytes ok";
+	static const uint8_t secret[16] = "a secret of 16.";
 	_Atomic size_t mapped = 100 * MB;
 	struct key key;
 	char name[NAME_SIZE];
@@ -284,7 +284,7 @@ END_TEST
 
 START_TEST(a_pass_does_not_wait_for_ever_for_a_slot)
 {
-	static const uint8_t secret[16] = "sixteen bytes ok";
+	static const uint8_t secret[16] = "a secret of 16.";
 	_Atomic size_t mapped = 100 * MB;
 	limited_init(&memory);
 	memory.table.move = move;

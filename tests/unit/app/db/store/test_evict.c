@@ -30,7 +30,7 @@ static struct fixture fixture;
 static struct fixture *
 setup(bool frequency)
 {
-	static const uint8_t secret[16] = "sixteen bytes ok";
+	static const uint8_t secret[16] = "a secret of 16.";
 	struct fixture *f = &fixture;
 	memset(f, 0, sizeof(*f));
 	limited_init(&f->memory);

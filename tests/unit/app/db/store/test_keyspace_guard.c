@@ -149,7 +149,7 @@ write_something(void)
 static void
 setup(uint64_t seed)
 {
-	static const uint8_t secret[16] = "sixteen bytes ok";
+	static const uint8_t secret[16] = "a secret of 16.";
 	memset(&f, 0, sizeof(f));
 	limited_init(&f.memory);
 	f.keys = keyspace_create(&f.memory.table, secret, 1);

@@ -87,9 +87,9 @@ START_TEST(pieces_of_any_size_are_the_whole)
 		say(d, text);
 		snprintf(text, sizeof(text), "ZADD zset %d.5 member%d", i * 7 % 50, i);
 		say(d, text);
-		snprintf(text, sizeof(text), "HSET hash %d %0*d", i, 1 + i, i);
+		snprintf(text, sizeof(text), "HSET hash %d %0*d", i, (uint8_t)(1 + i), i);
 		say(d, text);
-		snprintf(text, sizeof(text), "HSET timed %d %0*d", i, 1 + i, i);
+		snprintf(text, sizeof(text), "HSET timed %d %0*d", i, (uint8_t)(1 + i), i);
 		say(d, text);
 		snprintf(text, sizeof(text), "HPEXPIREAT timed %d FIELDS 1 %d", 2000000000 + i,
 			 i / 2);
