@@ -241,10 +241,11 @@ def test_a_primary_with_a_full_disk_is_replaced(tmp_path, files):
         wait_until(lambda: any(state(shard.lab, who)["role"] == "master" for who in replicas),
                    lambda: f"a replica takes over: {shard.describe()}", WAIT_S)
         shard.recovers()
+        # It exits, as Redis does: with always at once, and otherwise as a replica.
+        wait_until(lambda: not shard.lab.alive(primary), "the old primary ends", WAIT_S)
+        check("Exiting" in shard.lab.log(primary), "it says why")
         os.unlink(tmp_path / f"{primary}/ballast")
-        if files == ALWAYS:  # it exits, as Redis does
-            wait_until(lambda: not shard.lab.alive(primary), "the primary ends", WAIT_S)
-            shard.lab.start(primary)
+        shard.lab.start(primary)
         shard.settle()
         shard.recovers()
 
