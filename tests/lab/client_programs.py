@@ -12,7 +12,7 @@ from lab.needs import Missing, npm_modules, require
 from lab.settings import CACHE, ROOT
 
 SOURCES = os.path.join(ROOT, "tests", "interop", "clients")
-NODE_CLIENTS = ("ioredis", "node-redis-4", "node-redis", "valkey-glide")  # names in package.json
+NODE_CLIENTS = ("ioredis", "node-redis-4", "node-redis", "valkey-glide")
 
 
 def require_library(package: str, *probe: str) -> None:

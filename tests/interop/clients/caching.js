@@ -1,7 +1,7 @@
 // The client-side cache of node-redis, for test_client_caching.py: node caching.js HOST PORT ROUNDS
 // Reads race with writes on other connections.
 const assert = require("node:assert");
-const { createClient } = require("node-redis");
+const { createClient } = require("redis");
 
 const [host, port, rounds] = process.argv.slice(2);
 const PAIRS = 6;

@@ -1,5 +1,5 @@
 // Runs one stock client for Node.js against a cluster until standard input ends; a test starts it, see test_cluster_clients.py.
-// node clients.js PACKAGE HOST PORT TAG: writes and reads keys, some of TAG's slot. Prints "N calls", or the first error and ends with 1.
+// node clients.js LIBRARY HOST PORT TAG: writes and reads keys, some of TAG's slot. Prints "N calls", or the first error and ends with 1.
 //
 // ioredis repeats a command whose connection ended; node-redis does not, with any server: "all the commands that were already sent will
 // reject as they might have been executed" (its FAQ), and leaves the repeating to its caller. Ours are safe to repeat. Since 5 it looks for
@@ -41,7 +41,7 @@ async function openIoredis() {
 
 async function openNodeRedis() {
 	const gone = (retries) => (retries < 3 ? 100 : new Error("the node does not come back"));
-	const cluster = require(name).createCluster({
+	const cluster = require(REOPENS ? name : "redis").createCluster({
 		rootNodes: [{ url: `redis://${host}:${port}` }],
 		maxCommandRedirections: 100,
 		minimizeConnections: true, // or 4 does not open a cluster one of whose nodes is dead

@@ -1,6 +1,6 @@
 // node incident.js OPTIONS HOST PORT KEY: does what gaps.js does, with node-redis. OPTIONS is
 // "default", or "advised" for those of app/doc/operate/failover.md.
-const { createCluster } = require("node-redis");
+const { createCluster } = require("redis");
 
 const [options, host, port, key] = process.argv.slice(2);
 const PAUSE_MS = 2;

@@ -1,13 +1,13 @@
-// Six queues of BullMQ with default options, for test_job_queues.py. node queues.js HOST:PORT...
+// Six queues of BullMQ with default options, for test_job_queues.py. node queues.js PACKAGE HOST:PORT...
 // Each line of input is answered with a line of JSON:
 //   busy, idle   begin or end adding jobs
 //   state        changes nothing
 // It has, for each queue, the numbers of jobs that were added, that wait, and that have run; and the errors of add().
 const readline = require("node:readline");
-const Redis = require("ioredis");
+const Redis = require(process.argv[2]);
 const { Queue, Worker } = require("bullmq");
 
-const seeds = process.argv.slice(2).map(seed => ({ host: seed.split(":")[0], port: +seed.split(":")[1] }));
+const seeds = process.argv.slice(3).map(seed => ({ host: seed.split(":")[0], port: +seed.split(":")[1] }));
 const connect = () => new Redis.Cluster(seeds, { redisOptions: { maxRetriesPerRequest: null } }).on("error", () => {});
 const wait = ms => new Promise(resolve => setTimeout(resolve, ms));
 const refusals = [];

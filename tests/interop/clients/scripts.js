@@ -2,7 +2,6 @@
 // node scripts.js HOST PORT [cluster]: prints what each library did, a line each, or the first error and ends with 1.
 const [host, port, cluster] = process.argv.slice(2);
 const assert = require("node:assert");
-const { promisify } = require("node:util");
 const Redis = require("ioredis");
 
 const redisOptions = { maxRetriesPerRequest: null };
@@ -29,15 +28,15 @@ async function rates(client, options) {
 	return "rate-limiter-flexible: 3 of 4 calls";
 }
 
-async function sessions(client, Store = require("connect-redis").default) {
-	const store = new Store({ client, ttl: 100 });
-	const ask = (what, ...words) => promisify(store[what].bind(store))(...words);
-	await ask("set", "id", { cookie: {}, name: "x" });
-	assert.equal((await ask("get", "id")).name, "x");
-	if (!cluster) // it asks one node for all of them
-		assert.deepEqual(await ask("ids"), ["id"]);
-	await ask("destroy", "id");
-	assert.equal(await ask("get", "id"), undefined);
+async function sessions(client) {
+	// By its path: its name is only for import(), which does not search NODE_PATH.
+	const { RedisStore } = require(`${process.env.NODE_PATH}/connect-redis`);
+	const store = new RedisStore({ client, ttl: 100 });
+	await store.set("id", { cookie: {}, name: "x" });
+	assert.equal((await store.get("id")).name, "x");
+	assert.deepEqual(await store.ids(), ["id"]);
+	await store.destroy("id");
+	assert.equal(await store.get("id"), null);
 	return "connect-redis: a session";
 }
 
@@ -118,21 +117,21 @@ async function broadcasts(client) {
 	return "socket.io: broadcasts by a stream, also after links were cut, and what a user has missed";
 }
 
-// The other client, which knows where a script has to run by the keys it is given.
+// The other client, which knows where a script has to run by the keys it is given. connect-redis supports only this one.
 async function byNodeRedis() {
-	const client = require("redis").createCluster({ rootNodes: [{ url: `redis://${host}:${port}` }] });
+	const { createClient, createCluster } = require("redis"), address = { url: `redis://${host}:${port}` };
+	const client = cluster ? createCluster({ rootNodes: [address] }) : createClient(address);
 	await client.connect();
-	const done = [await rates(client, { useRedisPackage: true, keyPrefix: "other" }), await sessions(client, require("connect-redis-9").RedisStore)];
+	const done = [await rates(client, { useRedisPackage: true, keyPrefix: "other" }), await sessions(client)];
 	await client.close();
 	return `node-redis: ${done.join(", ")}`;
 }
 
 async function main() {
 	const client = connect();
-	for (const use of [locks, rates, sessions, queues, broadcasts])
+	for (const use of [locks, rates, queues, broadcasts])
 		console.log(await use(client));
-	if (cluster)
-		console.log(await byNodeRedis());
+	console.log(await byNodeRedis());
 	client.disconnect();
 }
 

@@ -1,10 +1,10 @@
-// node sentinel.js PACKAGE SETTINGS: increments a key with ioredis or node-redis until it is killed.
+// node sentinel.js LIBRARY SETTINGS: increments a key with ioredis or node-redis until it is killed.
 // See lab/sentinel_clients.py.
-const library = require(process.argv[2]);
 const { name, addresses, password, key, connect_ms, reply_ms, pause_ms } = JSON.parse(process.argv[3]);
 
 function ioredis() {
-	return new library({
+	const Redis = require("ioredis");
+	return new Redis({
 		password,
 		...(name ? { name, sentinels: addresses } : addresses[0]),
 		...(connect_ms && { connectTimeout: connect_ms }),
@@ -13,6 +13,7 @@ function ioredis() {
 }
 
 async function nodeRedis() {
+	const library = require("redis");
 	const connecting = connect_ms ? { connectTimeout: connect_ms } : {};
 	// Its default strategy does not reconnect after socketTimeout.
 	const socket = { ...connecting, ...(reply_ms && { socketTimeout: reply_ms, reconnectStrategy: pause_ms }) };

@@ -1,4 +1,4 @@
-// Channels, a transaction and a pop that waits, by ioredis, node-redis or valkey-glide: node talk.js PACKAGE HOST PORT. Prints what came, one value a line.
+// Channels, a transaction and a pop that waits, by ioredis, node-redis or valkey-glide: node talk.js LIBRARY HOST PORT. Prints what came, one value a line.
 const [name, host, port] = process.argv.slice(2);
 
 async function byIoredis() {
@@ -19,7 +19,7 @@ async function byIoredis() {
 }
 
 async function byNodeRedis() {
-	const one = require(name).createClient({ url: `redis://${host}:${port}` });
+	const one = require("redis").createClient({ url: `redis://${host}:${port}` });
 	const other = one.duplicate();
 	await Promise.all([one.connect(), other.connect()]);
 	const heard = new Promise((resolve) => other.subscribe("news", (text, channel) => resolve(`${channel} ${text}`)).then(() => one.publish("news", "hello")));

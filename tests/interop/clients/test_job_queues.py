@@ -14,7 +14,8 @@ WAIT_S = 120  # a job whose reply was lost runs when BullMQ finds it stalled, af
 
 @pytest.mark.long
 @pytest.mark.timeout(900)
-def test_bullmq_works_through_six_crashes_and_a_planned_stop():
+@pytest.mark.parametrize("package", ["ioredis", "ioredis-5"])
+def test_bullmq_works_through_six_crashes_and_a_planned_stop(package):
     def tell(line):
         print(line, file=client.stdin, flush=True)
         return json.loads(client.stdout.readline())
@@ -23,7 +24,7 @@ def test_bullmq_works_through_six_crashes_and_a_planned_stop():
         before = tell("busy")["added"]
         wait_until(lambda: all(now > then + 10 for now, then in zip(tell("state")["ran"], before)), lambda: f"all work: {tell('state')}", WAIT_S)
 
-    program = node_program("queues.js")
+    program = [*node_program("queues.js"), package]
     with sync_shard(*ALWAYS, "--cluster-shard-timeout", "1000", voters=0, timeout_ms=15000) as shard:
         lab = shard.lab
         with subprocess.Popen([*program, *map(lab.endpoint, shard.members)], stdin=subprocess.PIPE, stdout=subprocess.PIPE, text=True) as client:

@@ -108,7 +108,7 @@ def test_node_js_libraries_lock_limit_queue_and_broadcast():
     program = node_program("scripts.js")
     with Node():
         done = subprocess.run([*program, NODE_IP, str(PORT)], check=False, timeout=60, stdout=subprocess.PIPE, stderr=subprocess.STDOUT, text=True)
-        check(done.returncode == 0 and "\nsocket.io:" in done.stdout, f"scripts.js: {done.stdout[-800:]}")
+        check(done.returncode == 0 and "\nnode-redis:" in done.stdout, f"scripts.js: {done.stdout[-800:]}")
 
 
 def test_sidekiq_runs_jobs_at_once_later_and_again(tmp_path):

@@ -1,8 +1,8 @@
-// node timeouts.js PACKAGE KEY HOST:PORT...: increments KEY with the options of
+// node timeouts.js LIBRARY KEY HOST:PORT...: increments KEY with the options of
 // app/doc/operate/failover.md, until it is killed. It prints the monotonic time in seconds after each success.
 const [name, key, ...addresses] = process.argv.slice(2);
 const nodes = addresses.map((address) => address.split(":")).map(([host, port]) => ({ host, port: Number(port) }));
-const library = require(name);
+const library = require(name === "node-redis" ? "redis" : name);
 const PAUSE_MS = 2;
 const TIMEOUT_MS = 200;
 
