@@ -277,7 +277,7 @@ shut_others_out(const struct place *at)
 	if (fstatat(at->fd, at->name, &status, 0) < 0 || (status.st_mode & S_IRWXO) == 0)
 		return;
 	if (S_ISREG(status.st_mode) || (S_ISDIR(status.st_mode) && !(status.st_mode & S_ISVTX)))
-		(void)fchmodat(at->fd, at->name, status.st_mode & (S_ISGID | FOLDER_RIGHTS), 0);
+		(void)!fchmodat(at->fd, at->name, status.st_mode & (S_ISGID | FOLDER_RIGHTS), 0);
 }
 
 int
