@@ -6,7 +6,7 @@ usage() {
 	cat <<'EOF'
 usage: scripts/sim fuzz [--seconds N] [--build DIR] [TARGET...]
 
-Builds the fuzz targets with clang, AddressSanitizer and UndefinedBehaviorSanitizer in a build
+Builds the fuzz targets with clang 22, AddressSanitizer and UndefinedBehaviorSanitizer in a build
 folder of its own (build-fuzz) and runs each for N seconds (60), one after the other, from the seeds
 in tests/fuzz/corpus. The default is all targets. New inputs are kept in DIR/corpus, and the
 next run starts from them.
@@ -42,10 +42,10 @@ for name in $targets; do
 		exit 2
 	fi
 done
-command -v clang >/dev/null || { echo "scripts/sim fuzz: needs clang (apt-get install clang)" >&2; exit 2; }
+command -v clang-22 >/dev/null || { echo "scripts/sim fuzz: needs clang 22 (apt-get install clang-22 libclang-rt-22-dev)" >&2; exit 2; }
 
 if [ ! -f "$build/build.ninja" ]; then
-	CC=clang meson setup "$build" "$root" -Dfuzz=true -Ddebug_assertions=true -Db_sanitize=address,undefined \
+	CC=clang-22 meson setup "$build" "$root" -Dfuzz=true -Ddebug_assertions=true -Db_sanitize=address,undefined \
 		-Db_lundef=false -Doptimization=1 -Dc_args=-fsanitize=fuzzer-no-link >"$build.log" 2>&1 ||
 		{ cat "$build.log" >&2; exit 2; }
 	rm -f "$build.log"
