@@ -18,11 +18,13 @@ from compile_check import ROOT
 from debian_archive import CACHE, Archive, Unavailable, mirror
 
 BUILDS = ROOT / "build" / "platforms"
-NEWEST_SUITE = "forky"  # the Debian release that has DPDK 25.11
+NEWEST_SUITE = "forky"  # the Debian release that has DPDK 25.11 and GCC 16
 LIBRARIES = ("libc6-dev", "libdpdk-dev", "libjemalloc-dev", "libxxhash-dev", "liblzf-dev",
              "libssl-dev", "liblua5.1-0-dev", "lua-bitop-dev", "libbsd-dev", "libsystemd-dev",
              "libmd-dev", "libmnl-dev", "libbpf-dev", "libxdp-dev")
 OPTIONS = ("-Dtests=false", "-Dwhole=false", "-Ddebug=false", "-Dwerror=true", "-Dmarch=")
+CONDA_TARGET = "x86_64-conda-linux-gnu"
+PATH = "PATH=/usr/local/bin:/usr/sbin:/usr/bin"
 Argument = str | pathlib.Path
 
 
@@ -61,7 +63,7 @@ def in_chroot(root: pathlib.Path) -> list[Argument]:
         mount -t tmpfs -o mode=755 run run; mkdir -m 1777 run/lock
         pivot_root . mnt; umount -l /mnt; cd /; "$@"; exit"""
     return ["unshare", "--mount", "--pid", "--kill-child", "bash", "-c", script, root,
-            "env", "PATH=/usr/sbin:/usr/bin", "LC_ALL=C.UTF-8"]
+            "env", PATH, "LC_ALL=C.UTF-8"]
 
 
 def compile_node(name: str, prefix: list[Argument], *options: Argument) -> pathlib.Path:
@@ -72,11 +74,15 @@ def compile_node(name: str, prefix: list[Argument], *options: Argument) -> pathl
     return build
 
 
+def write_script(program: pathlib.Path, command: str) -> None:
+    program.parent.mkdir(parents=True, exist_ok=True)
+    program.write_text(f'#!/bin/sh\nexec {command} "$@"\n')
+    program.chmod(0o755)
+
+
 def launcher(name: str, *command: Argument) -> pathlib.Path:
     program = BUILDS / name / "launcher" / "app" / "pollis"
-    program.parent.mkdir(parents=True, exist_ok=True)
-    program.write_text(f'#!/bin/sh\nexec {shlex.join(map(str, command))} "$@"\n')
-    program.chmod(0o755)
+    write_script(program, shlex.join(map(str, command)))
     return program.parent.parent
 
 
@@ -121,6 +127,24 @@ def bootstrap_debian_13(root: pathlib.Path) -> None:
     (root / "etc/apt/apt.conf.d/90host").write_text(settings)
 
 
+def install_conda(folder: pathlib.Path, package: str) -> None:
+    require("micromamba")
+    step("micromamba", "create", "-y", "-p", folder, "--override-channels", "-c", "conda-forge",
+         package)
+
+
+def install_gcc_16(root: pathlib.Path) -> None:
+    """Makes conda-forge's GCC 16 the cc of another system. It uses that system's libraries."""
+    home, programs = "usr/local/lib/gcc-16", root / "usr/local/bin"
+    if (programs / "cc").exists():
+        return
+    install_conda(root / home, "gcc_impl_linux-64=16")
+    shutil.rmtree(root / home / CONDA_TARGET / "sysroot")
+    next((root / home).glob("lib/gcc/*/*/specs")).unlink()  # it gives every program an rpath
+    for name, command in (("gcc-ar", "gcc-ar"), ("gcc", "gcc --sysroot=/"), ("cc", "gcc --sysroot=/")):
+        write_script(programs / name, f"/{home}/bin/{CONDA_TARGET}-{command}")
+
+
 def refuse_warnings(log: str) -> None:
     if warnings := re.findall(r"^\S+:\d+(?::\d+)?: warning: .*", log, re.MULTILINE):
         raise Failed("\n".join(warnings[:40]))
@@ -130,9 +154,10 @@ def follow_readme() -> str:
     """Runs the README's commands in a minimal Debian 13, and returns what scripts/test prints."""
     root = CACHE / "debian-13-readme"
     bootstrap_debian_13(root)
+    install_gcc_16(root)
     clone_head(root / "usr" / "src" / "pollis")
     inside = [*in_chroot(root.resolve()), "env", "-i", "-C", "/usr/src/pollis", "HOME=/root",
-              "PATH=/usr/sbin:/usr/bin", "LC_ALL=C.UTF-8"]
+              PATH, "LC_ALL=C.UTF-8"]
     offline = [*inside, "unshare", "--net", "sh", "-c"]
     step(*inside, "scripts/install-deps", "--node")
     refuse_warnings(step(*offline, "scripts/quickstart && scripts/quickstart --stop"))
@@ -146,6 +171,7 @@ def debian_13() -> pathlib.Path:
     """Builds and installs the package in a chroot, with the commands of the manual."""
     root, commit = CACHE / "debian-13", head_commit()
     bootstrap_debian_13(root)
+    install_gcc_16(root)
     source = root / "usr" / "src" / "pollis"
     inside = [*in_chroot(root), "env", "-C", "/usr/src/pollis", "DEBIAN_FRONTEND=noninteractive"]
     pattern = f"build/package/pollis_*.g{commit[:8]}_*.deb"
@@ -161,22 +187,28 @@ def debian_13() -> pathlib.Path:
     return launcher("debian-13", *with_usr_of(root), "/usr/bin/pollis")
 
 
+def in_newest_debian() -> list[Argument]:
+    """Returns a prefix for a command that uses the tools and libraries of NEWEST_SUITE."""
+    packages = (*LIBRARIES, "gcc", "gcc-aarch64-linux-gnu", "clang", "meson", "pkgconf", "dash",
+                "coreutils")
+    return with_usr_of(Archive(NEWEST_SUITE, "amd64").unpacked("newest", packages, dependencies=True))
+
+
 def newest_dpdk() -> pathlib.Path:
-    packages = (*LIBRARIES, "gcc", "clang", "meson", "pkgconf", "dash", "coreutils")
-    root = Archive(NEWEST_SUITE, "amd64").unpacked("newest", packages, dependencies=True)
-    build = compile_node("newest-dpdk", [*with_usr_of(root), "env", "PATH=/usr/bin", "CC=gcc"])
-    return launcher("newest-dpdk", *with_usr_of(root), build / "app" / "pollis")
+    inside = in_newest_debian()
+    build = compile_node("newest-dpdk", [*inside, "env", PATH, "CC=gcc"])
+    return launcher("newest-dpdk", *inside, build / "app" / "pollis")
 
 
 def arm64() -> pathlib.Path:
-    require("aarch64-linux-gnu-gcc", "clang", "qemu-aarch64")
+    require("qemu-aarch64")
     root = Archive("bookworm", "arm64").unpacked("arm64", LIBRARIES, dependencies=True)
     libraries = root / "usr/lib/aarch64-linux-gnu"
     cross = BUILDS / "arm64.ini"
     text = f"""[binaries]
 c = ['aarch64-linux-gnu-gcc', '--sysroot={root}', '-L{libraries}', '-Wl,-rpath-link={libraries}']
 ar = 'aarch64-linux-gnu-ar'
-pkgconfig = 'pkg-config'
+pkg-config = 'pkg-config'
 [properties]
 sys_root = '{root}'
 pkg_config_libdir = ['{libraries}/pkgconfig', '{root}/usr/share/pkgconfig']
@@ -189,24 +221,22 @@ endian = 'little'
     if not cross.exists() or cross.read_text() != text:  # meson would start anew
         BUILDS.mkdir(parents=True, exist_ok=True)
         cross.write_text(text)
-    build = compile_node("arm64", [], "--cross-file", cross)
+    build = compile_node("arm64", [*in_newest_debian(), "env", PATH], "--cross-file", cross)
     return launcher("arm64", "qemu-aarch64", "-cpu", "neoverse-n1", "-L", root,
                     build / "app" / "pollis")
 
 
 def clang() -> pathlib.Path:
-    require("clang")
-    return compile_node("clang", ["env", "CC=clang"])
+    require("clang-22")
+    return compile_node("clang", ["env", "CC=clang-22"])
 
 
 def glibc_sysroot() -> pathlib.Path:
     """Returns the headers and libraries of glibc 2.34, as RHEL 9 and its rebuilds have them."""
     folder = CACHE / "glibc-2.34"
     if not folder.exists():
-        require("micromamba")
-        step("micromamba", "create", "-y", "-p", folder, "--override-channels", "-c", "conda-forge",
-             "sysroot_linux-64=2.34")
-    return folder / "x86_64-conda-linux-gnu" / "sysroot"
+        install_conda(folder, "sysroot_linux-64=2.34")
+    return folder / CONDA_TARGET / "sysroot"
 
 
 class Platform(NamedTuple):
@@ -221,5 +251,5 @@ PLATFORMS = {
     "debian-13": Platform("Debian 13, from its own package", debian_13),
     "newest-dpdk": Platform(f"DPDK and gcc of Debian {NEWEST_SUITE}", newest_dpdk),
     "arm64": Platform("Debian 12 for arm64, under qemu-user", arm64, patience=5, has_keeper=False),
-    "clang": Platform("this machine, clang", clang),
+    "clang": Platform("this machine, clang 22", clang),
 }

@@ -7,9 +7,9 @@ and prints a row. "installed" and "debian-13" use the last commit, and the other
 --compile-glibc does the same for glibc 2.34, and checks that it has every function the node calls.
 --readme runs scripts/quickstart and scripts/test of the last commit in a minimal Debian 13.
 
-Needs root on an x86-64 Debian 12, and scripts/install-deps --long. Packages come from apt's mirror,
-and are kept in ~/.cache/pollis/platforms (3 GB); delete that folder to get newer ones. Builds and
-logs are in build/platforms. Nothing is installed on this machine.
+Needs root on an x86-64 Debian 12, and scripts/install-deps --long. Packages come from apt's mirror
+and conda-forge, and are kept in ~/.cache/pollis/platforms (8 GB); delete that folder to get newer
+ones. Builds and logs are in build/platforms. Nothing is installed on this machine.
 
 Exit status: 0 if all passed, 1 on a failure, 77 if a requirement is missing.
 """
@@ -62,11 +62,11 @@ def compile_newest_dpdk() -> bool:
 
 
 def compile_arm64() -> bool:
-    require("clang")
+    require("clang-22")
     packages = ["libdpdk-dev", "libc6-dev", "linux-libc-dev", "libssl-dev", "liblua5.1-0-dev"]
     root = Archive("bookworm", "arm64", DOWNLOAD_S).unpacked("headers-arm64", packages,
                                                              dependencies=False)
-    compiler = ["clang", "--target=aarch64-linux-gnu", f"--sysroot={root}", "-march=armv8-a+crc",
+    compiler = ["clang-22", "--target=aarch64-linux-gnu", f"--sysroot={root}", "-march=armv8-a+crc",
                 "-idirafter", "/usr/include",  # the other libraries' headers are portable
                 "-Wno-cast-align", "-Wno-unneeded-internal-declaration"]  # as in meson.build
     sources = sources_of(BUILD)
