@@ -5,8 +5,9 @@
         podman.enter_network()
         node = podman.start("one", image)
 
-No registry is used: debootstrap makes the base image. Images are kept in ~/.cache/pollis/podman.
-Containers, their mounts and their bridge are in namespaces of the test.
+No registry is used: debootstrap and conda-forge's GCC make stand-ins for the base images. Images are
+kept in ~/.cache/pollis/podman. Containers, their mounts and their bridge are in namespaces of the
+test.
 """
 from __future__ import annotations
 
@@ -21,7 +22,7 @@ import tempfile
 from typing import Any, Self
 
 from debian_archive import CACHE
-from platform_builds import bootstrap_debian_13, clone_head, head_commit
+from platform_builds import bootstrap_debian_13, clone_head, head_commit, install_gcc_16
 
 from lab.expect import check
 from lab.needs import require
@@ -30,7 +31,7 @@ from lab.process import run
 
 STORE = CACHE.parent / "podman"
 RUNTIME = "/run/pollis-podman"
-BASE = "docker.io/library/debian:13-slim"
+BASE, BUILD_BASE = "docker.io/library/debian:13-slim", "docker.io/library/gcc:16-trixie"
 DOCKERFILE = "app/packaging/container/Dockerfile"
 CGROUP = "pollis-test"  # relative, so that the limits of the test's own group apply
 PODMAN = ("podman", "--root", str(STORE), "--runroot", f"{RUNTIME}/storage", "--tmpdir",
@@ -56,6 +57,11 @@ def podman(*arguments: str, seconds: float = COMMAND_S) -> str:
 
 def has_image(tag: str) -> bool:
     return attempt("image", "exists", tag).returncode == 0
+
+
+def import_image(root: pathlib.Path, tag: str) -> None:
+    run("tar", "-C", str(root), "--exclude=*.deb", "-cf", f"{root}.tar", ".")
+    podman("import", f"{root}.tar", tag)
 
 
 class Container:
@@ -143,10 +149,11 @@ class Podman:
             return tag
         with tempfile.TemporaryDirectory(dir=STORE) as name:
             root, source = pathlib.Path(name, "root"), pathlib.Path(name, "source")
-            if not has_image(BASE):
+            if not has_image(BUILD_BASE):
                 bootstrap_debian_13(root)
-                run("tar", "-C", str(root), "--exclude=*.deb", "-cf", f"{name}/base.tar", ".")
-                podman("import", f"{name}/base.tar", BASE)
+                import_image(root, BASE)
+                install_gcc_16(root)
+                import_image(root, BUILD_BASE)
             if older := podman("images", "--quiet", "--filter", "reference=localhost/pollis*"):
                 podman("rmi", "--force", "--no-prune", *set(older.split()))
             clone_head(source)

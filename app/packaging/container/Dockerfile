@@ -2,7 +2,8 @@
 #
 #   docker build -f app/packaging/container/Dockerfile -t pollis .
 
-FROM debian:13-slim AS build
+# Debian 13 with GCC 16.
+FROM gcc:16-trixie AS build
 ARG DEBIAN_FRONTEND=noninteractive
 WORKDIR /usr/src/pollis
 # The build dependencies have a layer of their own, which later commits reuse.
