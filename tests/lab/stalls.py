@@ -187,6 +187,14 @@ def setbit_during_bgsave(s: Stage, n: int) -> Steps:
     check(s.call("SETBIT", "{t}bits", 8 * n, 0) == 1, "the bit was set")
 
 
+@scenario(100_000_000)
+def bgsave_of_a_long_string(s: Stage, n: int) -> Steps:
+    s.call("SETBIT", "{t}bits", 8 * n, 1)
+    yield
+    s.call("BGSAVE")
+    s.await_field("rdb_bgsave_in_progress", 0)
+
+
 @scenario(5_000)
 def script_beside_cached_scripts(s: Stage, n: int) -> Steps:
     body = "".join(f"local function f{i}() return 'text {i} of %d' end " for i in range(20))

@@ -4,7 +4,7 @@ import pytest
 from lab import NODE_IP, PORT, Node, Refusal, stalls, wait_until
 
 ADDRESS = (NODE_IP, PORT)
-IN_EVERY_RUN = ("set_8_mb_in_full_cache", "flushall_with_blocked_client", "publish_to_subscribers")
+IN_EVERY_RUN = ("set_8_mb_in_full_cache", "flushall_with_blocked_client", "publish_to_subscribers", "bgsave_of_a_long_string")
 
 
 def most_units(scenario, size):
