@@ -150,6 +150,7 @@ class Image:
             shipped.add(library)
         for path in [*shipped, *(path for program in (node, *shipped) for path in libraries(program))]:
             files[str(path)[1:]] = (0o755, path.read_bytes())
+        files["etc/ld.so.cache"] = (0o644, pathlib.Path("/etc/ld.so.cache").read_bytes())  # a compiler may bring libraries of its own
         self.initrd = folder / "initrd"
         self.initrd.write_bytes(archive(files))
 
