@@ -563,6 +563,8 @@ def test_a_census_and_the_switch_of_the_mode():
         lab.kill(3)
         lab.own[3] = ["--sync-replication", "no"]
         lab.start(3)
+        wait_until(lambda: "does not use sync-replication" in lab.log(1), "the primary has heard it", WAIT_S)
+        lab.ask(3, "CLIENT", "KILL", "TYPE", "master")  # a PSYNC that came before that was accepted
         assert lab.endpoint(3) in lab.shows("replica_outside shard_stopped replica_behind")["replica_outside"]
         lab.set(3, "sync-replication", "yes")
         lab.own.clear()
