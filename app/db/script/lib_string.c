@@ -75,6 +75,7 @@ add_escaped(struct splitter *s, char c)
 {
 	/* The first and last byte of each range, in ascending order. */
 	const struct span classes[LETTERS] = {
+		/* NOLINTNEXTLINE(misc-redundant-expression) */
 		['a' - 'a'] = SPAN("AZaz"),     ['c' - 'a'] = SPAN("\0\37\177\177"),
 		['d' - 'a'] = SPAN("09"),       ['l' - 'a'] = SPAN("az"),
 		['p' - 'a'] = SPAN("!/:@[`{~"), ['s' - 'a'] = SPAN("\t\r  "),

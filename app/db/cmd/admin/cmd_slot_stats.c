@@ -107,7 +107,7 @@ reply_query(struct server *server, const struct query *q, struct resp_writer *w)
 		reply_out_of_memory(w);
 		return;
 	}
-	for (uint16_t slot = (uint16_t)q->first; slot <= q->last; slot++) {
+	for (uint16_t slot = (uint16_t)q->first, last = (uint16_t)q->last; slot <= last; slot++) {
 		if (!is_our_shards(server, slot))
 			continue;
 		uint64_t value = q->by != FIGURE_COUNT ? value_of(server, slot, q->by) : 0;

@@ -84,6 +84,7 @@ take_ids(struct client_condition *c, uint32_t left, bool kills, bool negated, st
 {
 	int64_t id = 0;
 	for (c->count = 0; c->count < left; c->count++)
+		/* NOLINTNEXTLINE(clang-analyzer-core.NullDereference): the caller has set values */
 		if (!number_parse(c->values[c->count].at, c->values[c->count].len, &id) ||
 		    (kills && id < 1))
 			break;
