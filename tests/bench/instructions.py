@@ -29,7 +29,7 @@ LOADS = {"GET": "--load", "GET, pipeline 16": "--pipeline 16",
 
 
 def compiler() -> str:
-    return f"{run('cc', '-dumpmachine').stdout.strip()} {run('cc', '-dumpversion').stdout.strip()}"
+    return f"{os.uname().machine} {run('cc', '-dumpversion').stdout.strip().partition('.')[0]}"
 
 
 def command(build: str, loads: Sequence[str], directives: Sequence[str]) -> list[object]:
