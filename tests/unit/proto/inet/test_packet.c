@@ -703,7 +703,8 @@ write_segment(uint8_t *at, const struct packet_host *host, bool ipv6, const stru
 		packet_tcp6_headers(at, &flow6, s, PACKET_SUM_COMPLETE);
 	} else {
 		packet_tcp_headers(at, &flow4, s, false);
-		packet_tcp_checksum(at + 34, size + RUN_LEN - 34, flow4.source, flow4.destination);
+		packet_tcp_checksum(at + 34, (uint16_t)(size + RUN_LEN - 34), flow4.source,
+				    flow4.destination);
 	}
 	return size + RUN_LEN;
 }
