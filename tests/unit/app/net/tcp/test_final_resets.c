@@ -3,7 +3,8 @@
 #include "app/net/tcp/final_resets.h"
 #include "tests/unit/app/net/tcp/strangers.h"
 
-static const uint8_t notice[STACK_NOTICE_LEN] = "a token, a history and a number";
+[[gnu::nonstring]] static const uint8_t notice[STACK_NOTICE_LEN] =
+	"a token, a history and an offset";
 static struct final_resets final;
 
 static struct stack *
@@ -98,7 +99,7 @@ END_TEST
 
 START_TEST(a_stack_keeps_the_notices_of_one_burst)
 {
-	static const char text[] = "a token, a history and a number";
+	static const char text[] = "a token, a history and an offset";
 	struct stack *stack = begin();
 	struct tcp_segment segment = syn(0);
 	uint8_t taken[STACK_NOTICE_LEN];
