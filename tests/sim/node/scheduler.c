@@ -62,6 +62,13 @@ end(struct task *task)
 }
 
 #ifdef __SANITIZE_ADDRESS__
+/* That check moves variables to a second stack, which begin_switch() would free. */
+const char *
+__asan_default_options(void)
+{
+	return "detect_stack_use_after_return=0";
+}
+
 /* AddressSanitizer asks for the signal stack twice in each switch, which took 1/4 of a run. */
 int
 sigaltstack(const stack_t *wanted, stack_t *old)
