@@ -94,6 +94,8 @@ def try_card(image: Image, card: str, args: argparse.Namespace, folder: pathlib.
             for reason in reasons:
                 print(f"  {reason}", flush=True)
             failures += len(reasons)
+            if guest.qemu.poll() is not None:
+                break
             guest.run("kill -9 $(cat /tmp/pid) 2>/dev/null; sleep 0.3")
     return failures
 

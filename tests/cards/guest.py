@@ -18,7 +18,7 @@ import subprocess
 import time
 from collections.abc import Iterator, Mapping, Sequence
 
-from lab import ROOT, Missing, check, die_with_parent, wait_until
+from lab import ROOT, Missing, became, check, die_with_parent, wait_until
 
 CARDS = {  # what qemu calls the card, and its options with room for several queues
     "e1000": "e1000,netdev=n0",
@@ -229,6 +229,8 @@ class Guest:
             except socket.timeout:
                 more = b""
             if not more:
+                check(not became(lambda: self.qemu.poll() is not None, 1),
+                      lambda: f"qemu has ended with status {self.qemu.returncode}: {(self.folder / 'qemu').read_text()[-500:]}")
                 raise TimeoutError(f"the guest does not answer: {mark} {self.buffer!r} {(self.folder / 'console').read_text(errors='replace')[-1500:]}")
             self.buffer += more
         said, _, self.buffer = self.buffer.partition(mark.encode())
