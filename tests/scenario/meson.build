@@ -5,7 +5,7 @@ foreach name : [
   'handover_expired', 'handover_former_shard', 'handover_later_term', 'handover_predecessor', 'handover_rival',
   'handover_late_predecessor', 'handover_lost_predecessor', 'handover_own_file', 'handover_unseen_win',
   'handover_restored', 'handover_unused_term', 'handover_awaits_winner', 'handover_deposed_rival',
-  'handover_abandoned', 'handover_importing', 'handover_restarted', 'manual',
+  'handover_abandoned', 'handover_importing', 'handover_restarted', 'handover_stale_file', 'manual',
   'manual_timeout', 'many_fail', 'meet', 'migration', 'minority', 'old_data', 'partition', 'rank',
   'refusals', 'replicate', 'role_on_disk', 'slot_conflict', 'stands_still', 'stopped', 'update', 'vote_crash', 'vote_on_disk',
   'votes_twice',

@@ -43,7 +43,8 @@ is_awaited(const struct world *w, const struct host *h, const struct host *prima
 }
 
 /* True: h has more than the file of its restarted primary, and all of it is of the history that the
- * primary served last. What only the file has was given up before. */
+ * primary served last, or of the one that it took over then, whose last writes it may have missed.
+ * What only the file has was given up before. */
 static bool
 is_more_current(const struct world *w, const struct host *h, const struct host *primary,
 		uint32_t served)
@@ -52,7 +53,8 @@ is_more_current(const struct world *w, const struct host *h, const struct host *
 	struct copy led = {served, UINT64_MAX};
 	return history_lacks(all, h->repl.copy, led) <
 		       history_lacks(all, primary->repl.copy, led) &&
-	       history_lacks(all, led, h->repl.copy) == 0;
+	       (history_lacks(all, led, h->repl.copy) == 0 ||
+		h->repl.copy.history == all->list[served].before);
 }
 
 static enum exemption
