@@ -56,7 +56,7 @@ def compile_newest_dpdk() -> bool:
     root = Archive(NEWEST_SUITE, "amd64", DOWNLOAD_S).unpacked("headers-newest", ["libdpdk-dev"],
                                                                dependencies=False)
     sources = [source for source in sources_of(BUILD) if source.uses_dpdk]
-    found = findings(BUILD, sources, ["gcc", "-march=corei7"],
+    found = findings(BUILD, sources, ["cc", "-march=corei7"],
                      dpdk_options(root, "x86_64-linux-gnu"), precompiled=["x86intrin.h"])
     return report(f"DPDK {dpdk_release(root)}", sources, found)
 
@@ -80,7 +80,7 @@ def symbols(option: str, *files: pathlib.Path) -> set[str]:
 
 def compile_glibc() -> bool:
     root, sources = glibc_sysroot(), sources_of(BUILD)
-    compiler = ["gcc", "-march=corei7", f"--sysroot={root}", "-idirafter", "/usr/include",
+    compiler = ["cc", "-march=corei7", f"--sysroot={root}", "-idirafter", "/usr/include",
                 "-idirafter", "/usr/include/x86_64-linux-gnu"]
     libraries = [root / "lib64" / name for name in ("libc.so.6", "libm.so.6", "ld-linux-x86-64.so.2")]
     lacking = symbols("-u", BUILD / "app" / "pollis") - symbols("--defined-only", *libraries)

@@ -62,7 +62,7 @@ end(struct task *task)
 }
 
 #ifdef __SANITIZE_ADDRESS__
-/* That check moves variables to a second stack, which begin_switch() would free. */
+/* The check for uses after a return needs a second stack, which begin_switch() would free. */
 const char *
 __asan_default_options(void)
 {
