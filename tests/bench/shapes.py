@@ -8,6 +8,7 @@ reads no keys. It maps the hugepages at the start, and that varies by more than 
 The machine's speed changes for seconds at a time, so the whole list is measured in several passes.
 Each server's lowest cost counts. A ratio is the better peer's cost divided by Pollis's.
 The shapes that do work for each element belong to families, whose geometric means end the table.
+With --against, another build of the node is the only peer, and no shape may be 10 % slower.
 
 Needs root, /dev/net/tun and hugepages, which it reserves. Exit status 2: a target was missed.
 """
@@ -28,6 +29,7 @@ from lab.measure.local import POLLIS, LocalServer, cpu_seconds, encode, servers
 from lab.resp import LocalConnection
 
 RATIO_MIN = 0.9
+AGAINST_MIN = 1 / 1.1
 MANY_MEMBERS_MIN = 0.7  # a tree costs more than a hash table
 MANY_MEMBERS = ("sadd-30-srem-30-of-500K", "zremrangebyrank-200-of-1M", "zpopmin-20-zadd-20-of-10K")
 WORK = tuple(shape for shapes in FAMILIES.values() for shape in shapes)
@@ -93,7 +95,7 @@ def measure_shape(everyone: list[LocalServer], shape: Shape, rounds: int, before
 def seconds_of_start(server: LocalServer) -> float:
     server.restart()
     control = pathlib.Path(f"/proc/{server.process.pid}/task/{server.process.pid}")
-    return server.seconds() - (cpu_seconds(control) if server.name == POLLIS else 0)
+    return server.seconds() - (cpu_seconds(control) if server.is_node else 0)
 
 
 def lowest(everyone: list[LocalServer], rounds: int, cost: Callable[[LocalServer], float]) -> Costs:
@@ -159,6 +161,12 @@ def print_verdict(ratios: dict[str, float]) -> bool:
                               f"ahead; wanted: at least {len(ratios) - allowed}")
 
 
+def print_comparison(ratios: dict[str, float]) -> bool:
+    slow = [name for name, ratio in ratios.items() if ratio < AGAINST_MIN]
+    print(f"\nmean {statistics.geometric_mean(ratios.values()):.2f}")
+    return say_verdict(not slow, f"over 10 % slower than the other build: {', '.join(slow) or 'no shape'}; wanted: none")
+
+
 def main() -> int:
     parser = argparse.ArgumentParser(description=__doc__,
                                      formatter_class=argparse.RawDescriptionHelpFormatter)
@@ -171,7 +179,9 @@ def main() -> int:
     parser.add_argument("--list", action="store_true", help="print the names of the shapes")
     parser.add_argument("--rounds", type=int, default=2, help="of each shape in a pass (2)")
     parser.add_argument("--passes", type=int, default=4, help="through the list (4)")
-    parser.add_argument("--ours-only", action="store_true", help="no peers, as for a profile")
+    peers = parser.add_mutually_exclusive_group()
+    peers.add_argument("--ours-only", action="store_true", help="no peers, as for a profile")
+    peers.add_argument("--against", metavar="BINARY", type=os.path.abspath, help="another build of the node")
     options = parser.parse_args()
     known: dict[str, Shape | File] = {shape.name: shape for shape in COMMANDS + SIZES + WORK + HELD_OUT}
     known |= {f"{verb}-{file.name}": file for file in FILES for verb in ("save", "load")}
@@ -183,10 +193,11 @@ def main() -> int:
     if options.list:
         print("\n".join(wanted))
         return 0
-    names = [POLLIS, *(() if options.ours_only else stock.CURRENT)]
-    print_header(*(stock.find(name).server for name in names[1:]))
-    print(f"\n{'shape, ns':<28}", *(f"{name:>11}" for name in names), f"{'ratio':>6}")
-    with servers(names) as everyone:
+    versions = () if options.ours_only or options.against else stock.CURRENT
+    builds = {"other": options.against} if options.against else {}
+    print_header(*(stock.find(version).server for version in versions))
+    print(f"\n{'shape, ns':<28}", *(f"{name:>11}" for name in (POLLIS, *versions, *builds)), f"{'ratio':>6}")
+    with servers([POLLIS, *versions, *builds.values()]) as everyone:
         passes = [measure_pass(everyone, wanted, options.rounds) for _ in range(options.passes)]
     ratios = {}
     for name, results in zip(wanted, zip(*passes)):
@@ -197,4 +208,5 @@ def main() -> int:
             ratios[name] = min(costs[1:]) / costs[0]
         print(f"{name:<28}", *(f"{cost:11.1f}" for cost in costs),
               f"{ratios[name]:6.2f}" if ratios else "")
-    return 0 if not ratios or print_verdict(ratios) else 2
+    judge = print_comparison if builds else print_verdict
+    return 0 if not ratios or judge(ratios) else 2

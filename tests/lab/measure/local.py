@@ -53,6 +53,7 @@ class LocalServer:
 
     def __init__(self, processes: Processes, name: str) -> None:
         self.processes, self.name = processes, name
+        self.is_node = name not in stock.VERSIONS
         self.folder = tempfile.mkdtemp(dir=processes.folder)
         self.start()
 
@@ -61,7 +62,7 @@ class LocalServer:
         options = ["--unixsocket", f"{self.folder}/socket", "--dir", self.folder,
                    "--enable-debug-command", "yes"]
         label = os.path.basename(self.folder)
-        if self.name in stock.VERSIONS:
+        if not self.is_node:
             self.process = self.processes.serve(label, [stock.find(self.name).server, "--port", 0,
                                                         "--save", "", *options])
             self.thread = pathlib.Path(f"/proc/{self.process.pid}/task/{self.process.pid}")
@@ -123,12 +124,11 @@ class LocalServer:
     def cost(self, requests: bytes) -> float:
         """A data lcore's CPU time includes polling for the client, and its busy cycles include the
         time in which it was preempted. Both are upper bounds, and the lower one counts."""
-        has_cycles = self.name == POLLIS
-        busy_before = self.busy_seconds() if has_cycles else 0
+        busy_before = self.busy_seconds() if self.is_node else 0
         before, own_before = self.seconds(), cpu_seconds(self.thread)
         self.pipeline(requests)
         used, own = self.seconds() - before, cpu_seconds(self.thread) - own_before
-        polling = max(own - (self.busy_seconds() - busy_before), 0) if has_cycles else 0
+        polling = max(own - (self.busy_seconds() - busy_before), 0) if self.is_node else 0
         return used - polling
 
     def busy_seconds(self) -> float:
