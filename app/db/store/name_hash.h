@@ -6,6 +6,11 @@
  */
 #pragma once
 #define XXH_INLINE_ALL /* names are so short that a call would cost as much as the hash */
+#ifdef __AVX2__
+/* For AVX2, xxhash.h sets its own optimisation flags. gcc then inlines differently before and after
+ * a training, and refuses the profile. Only names of over 240 bytes use vectors. */
+#define XXH_VECTOR XXH_SSE2
+#endif
 #include <xxhash.h>
 
 #include "app/db/store/name_secret.h"
