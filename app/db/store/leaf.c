@@ -457,8 +457,11 @@ pass_inline(const struct tree_node *leaf, unsigned from, size_t *skip, unsigned 
 	for (unsigned i = 0; i < count; i++, lengths += step) {
 		size_t size = lengths[0] + (has_value ? lengths[1] : 0u);
 		at -= backwards ? 0 : size;
-		if ((load_le64(at + lengths[0] - sizeof(tail)) & mask) == tail &&
-		    lengths[0] == name.len && bytes_equal(at, name.at, name.len)) {
+		uint64_t last = load_le64(at + lengths[0] - sizeof(tail)) & mask;
+		/* One branch for both: with a profile, gcc leaves a second one inside the loop. */
+		uint64_t differences = (last ^ tail) | (lengths[0] ^ name.len);
+		if (__builtin_expect(differences == 0, false) &&
+		    bytes_equal(at, name.at, name.len)) {
 			*skip = (size_t)(end - at) - size;
 			return i;
 		}
