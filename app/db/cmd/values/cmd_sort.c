@@ -260,21 +260,13 @@ look_up_weights(struct sorting *s)
 /* ---- sorting ---- */
 
 static int
-compare_texts(struct span a, struct span b)
-{
-	size_t common = a.len < b.len ? a.len : b.len;
-	int order = common > 0 ? memcmp(a.at, b.at, common) : 0;
-	return order != 0 ? order : (a.len > b.len) - (a.len < b.len);
-}
-
-static int
 compare_weights(const struct sort_order *o, const struct element *a, const struct element *b)
 {
 	if (!o->alpha)
 		return (a->score > b->score) - (a->score < b->score);
 	if (a->weight.at == NULL || b->weight.at == NULL)
 		return (a->weight.at != NULL) - (b->weight.at != NULL);
-	return compare_texts(a->weight, b->weight);
+	return name_compare(a->weight, b->weight);
 }
 
 static inline int
@@ -284,7 +276,7 @@ compare_elements(const void *a, const void *b, const void *context)
 	const struct element *x = a, *y = b;
 	int order = compare_weights(o, x, y);
 	if (order == 0 && (o->of_set || !o->alpha || o->by.at == NULL))
-		order = compare_texts(x->text, y->text);
+		order = name_compare(x->text, y->text);
 	return o->descending ? -order : order;
 }
 
