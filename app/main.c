@@ -374,6 +374,8 @@ run_node(struct process *process, struct config *config, struct service *service
 		write_pid(config, service);
 		open_to_inspection(node);
 		keeper_duty_begin(&process->duty, node);
+		if (mapping_is_chosen())
+			libraries_release_pages();
 		/* Test harnesses and start scripts wait for these two lines of redis-server. */
 		log_notice("Port: %u, PID: %d", config_main_port(config), (int)getpid());
 		log_notice("Server initialized");
@@ -535,8 +537,6 @@ run(struct config *config, const struct config_files *files, struct launch *laun
 		return fail(error);
 	if (eal_is_private)
 		take_place(&footprint, &service);
-	if (mapping_is_chosen())
-		libraries_release_pages();
 	int status = EXIT_FAILURE;
 	crash_log_enable(config->crash_log_enabled);
 	crash_install(report_crash);
