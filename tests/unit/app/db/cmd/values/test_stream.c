@@ -1,12 +1,16 @@
 /* tests/unit/app/db/cmd/values/test_stream.c - streams are, byte for byte, what redis-server makes
- * of the same commands (tests/golden/streams); payloads that are damaged do no harm.
+ * of the same commands (tests/golden/streams); payloads that are damaged do no harm. Seeking and
+ * trimming agree with an array.
  */
 #include <ctype.h>
+#include <limits.h>
 #include <stdio.h>
 #include <stdlib.h>
 
+#include "app/db/store/stream.h"
 #include "proto/base/bytes.h"
 #include "proto/base/crc64.h"
+#include "proto/base/prng.h"
 #include "proto/rdb/dump.h"
 #include "tests/unit/app/db/cmd/rows.h"
 #include "tests/unit/proto/rdb/golden.h"
@@ -435,6 +439,134 @@ START_TEST(entries_added_is_not_written_above_the_signed_range)
 }
 END_TEST
 
+/* ---- against an array ---- */
+
+#define MODEL_IDS 4000u
+
+/* Index i stands for the ID id_at(i), whose entry has the value i. */
+struct model {
+	struct prng prng;
+	struct allocator allocator;
+	struct lazyfree lazyfree;
+	struct stream_value *s;
+	uint64_t length, first, end; /* live entries are in [first, end) */
+	bool live[MODEL_IDS];
+};
+
+static struct stream_id
+id_at(uint64_t i)
+{
+	return (struct stream_id){i / 8, i % 8};
+}
+
+/* Returns an index in the range of the live entries, or just outside of it. */
+static uint64_t
+random_index(struct model *m)
+{
+	return m->first - 1 + prng_below(&m->prng, m->end - m->first + 3);
+}
+
+static void
+add_some(struct model *m, const struct collection_rules *rules)
+{
+	char value[NUMBER_SIZE_MAX];
+	for (uint64_t n = prng_below(&m->prng, 300); n > 0; n--) {
+		m->end += prng_below(&m->prng, 2);
+		snprintf(value, sizeof(value), "%u", (unsigned)m->end);
+		const struct span words[] = {SPAN("f"), span_of(value)};
+		ck_assert(stream_add(&m->allocator, rules, m->s, id_at(m->end),
+				     &(struct stream_fields){words, 1}));
+		m->live[m->end++] = true;
+		m->length++;
+	}
+}
+
+/* Deletes runs of entries, so that some nodes lose their first, their last or all entries. */
+static void
+delete_some(struct model *m)
+{
+	for (unsigned run = 0; run < 8; run++)
+		for (uint64_t i = random_index(m), end = i + prng_below(&m->prng, 12); i < end;
+		     i++) {
+			ck_assert_int_eq(stream_delete(&m->allocator, m->s, id_at(i)),
+					 m->live[i] ? PUT_OLD : PUT_NEW);
+			m->length -= m->live[i];
+			m->live[i] = false;
+		}
+}
+
+/* Half of the trims remove only a few entries, so that the next one begins at deleted ones. */
+static void
+trim_some(struct model *m)
+{
+	bool few = prng_below(&m->prng, 2), full;
+	uint64_t reach = prng_below(&m->prng, few ? 4 : m->end - m->first + 2);
+	uint64_t min = m->first + reach, before = m->length;
+	struct stream_trim trim = {.by_id = prng_below(&m->prng, 2),
+				   .length = before > reach ? before - reach : 0,
+				   .id = id_at(min)};
+	for (; m->length > 0; m->first++) {
+		if (m->live[m->first] && (trim.by_id ? m->first >= min : m->length <= trim.length))
+			break;
+		m->length -= m->live[m->first];
+		m->live[m->first] = false;
+	}
+	ck_assert_uint_eq(stream_trim(&m->allocator, &m->lazyfree, m->s, &trim, &full),
+			  before - m->length);
+	ck_assert(!full && m->s->length == m->length);
+	ck_assert(stream_id_compare(m->s->first, id_at(m->length > 0 ? m->first : 0)) == 0);
+	stream_check(m->s);
+}
+
+static void
+check_seek(const struct model *m, uint64_t i, struct stream_walk *w)
+{
+	struct packed_entry name, value;
+	ck_assert_msg(stream_seek(m->s, id_at(i), w) == m->live[i], "index %u", (unsigned)i);
+	if (!m->live[i])
+		return;
+	ck_assert(stream_id_compare(w->entry.id, id_at(i)) == 0);
+	stream_entry_field(&w->node, &w->entry, &name, &value);
+	ck_assert(value.is_integer && value.integer == (int64_t)i);
+}
+
+/* One walk seeks each ID in order, then IDs that repeat, skip a few, or jump anywhere. */
+static void
+check_seeks(struct model *m)
+{
+	struct stream_walk w = {};
+	for (uint64_t i = m->first - 1; i <= m->end; i++)
+		check_seek(m, i, &w);
+	for (uint64_t n = 0, i = 0; n < 100; n++) {
+		i = n % 10 == 0 ? random_index(m) : i + prng_below(&m->prng, 5);
+		check_seek(m, i, &w);
+	}
+}
+
+START_TEST(seeking_and_exact_trimming_agree_with_an_array)
+{
+	/* A count above 127 takes another byte, which moves the entries of its node. */
+	static const uint64_t node_entries[] = {1, 2, 5, 30, 140};
+	for (unsigned seed = 0; seed < 10; seed++) {
+		struct collection_rules rules = {.stream_node_entries = node_entries[seed % 5]};
+		struct model m = {.first = 1, .end = 1};
+		prng_seed(&m.prng, seed);
+		allocator_init_libc(&m.allocator);
+		m.s = stream_create(&m.allocator);
+		for (unsigned step = 0; step < 30 && m.end < MODEL_IDS - 700; step++) {
+			if (step % 3 == 0)
+				add_some(&m, &rules);
+			delete_some(&m);
+			trim_some(&m);
+			check_seeks(&m);
+		}
+		collection_destroy(&m.allocator, &m.s->base);
+		ck_assert(lazyfree_step(&m.lazyfree, &m.allocator, UINT_MAX));
+		ck_assert_uint_eq(m.allocator.used, 0);
+	}
+}
+END_TEST
+
 int
 main(void)
 {
@@ -447,5 +579,6 @@ main(void)
 			 a_step_frees_a_small_part_of_a_deleted_stream,
 			 entries_stay_in_order_after_xsetid_below_deleted_ones,
 			 no_command_lets_a_group_have_read_more_than_was_added,
-			 entries_added_is_not_written_above_the_signed_range);
+			 entries_added_is_not_written_above_the_signed_range,
+			 seeking_and_exact_trimming_agree_with_an_array);
 }
