@@ -3,6 +3,8 @@
 #include <stdarg.h>
 #include <stdio.h>
 
+#include "app/db/store/name_hash.h"
+#include "proto/base/prng.h"
 #include "tests/unit/app/db/cmd/session_fixture.h"
 #include "tests/unit/runner.h"
 
@@ -106,9 +108,155 @@ START_TEST(ltrim_keeps_its_range)
 }
 END_TEST
 
+/* ---- sets against arrays ---- */
+
+#define HALF     1500u /* names below this index are integers, and the others strings */
+#define NAMES    (2 * HALF)
+#define SETS     31u /* the last one does not exist */
+#define OPERANDS 4u
+#define TRIED    (1u << 18) /* so many names have about 8 pairs with the same 32-bit hash */
+
+static char names[NAMES][24];
+static const char *sorted[NAMES]; /* points into names */
+static bool has[SETS][NAMES];
+
+static int
+compare_numbers(const void *a, const void *b)
+{
+	uint64_t x = *(const uint64_t *)a, y = *(const uint64_t *)b;
+	return (x > y) - (x < y);
+}
+
+static int
+compare_names(const void *a, const void *b)
+{
+	return strcmp(*(const char *const *)a, *(const char *const *)b);
+}
+
+/* Replaces the first strings with pairs that have the same key in a large set. */
+static void
+add_colliding_names(void)
+{
+	static uint64_t tried[TRIED]; /* the hash, and the number in the name */
+	char name[sizeof(names[0])];
+	unsigned next = HALF;
+	for (unsigned i = 0; i < TRIED; i++) {
+		size_t len = (size_t)sprintf(name, "c%u", i);
+		tried[i] = name_hash(&t.server->rules.secret, name, len) << 32 | i;
+	}
+	qsort(tried, TRIED, sizeof(*tried), compare_numbers);
+	for (unsigned i = 1; i < TRIED; i++)
+		if (tried[i - 1] >> 32 == tried[i] >> 32) {
+			sprintf(names[next++], "c%u", (uint32_t)tried[i - 1]);
+			sprintf(names[next++], "c%u", (uint32_t)tried[i]);
+		}
+	ck_assert_uint_gt(next, HALF);
+}
+
+/* Integers grow with their distance from HALF, so that sets store them in different widths. */
+static void
+make_names(void)
+{
+	for (unsigned i = 0; i < HALF; i++) {
+		sprintf(names[HALF - 1 - i], "%lld", (i % 2 ? -1LL : 1LL) * i * i * i * i * i);
+		sprintf(names[HALF + i], "m%u", i);
+	}
+	add_colliding_names();
+	for (unsigned i = 0; i < NAMES; i++)
+		sorted[i] = names[i];
+	qsort(sorted, NAMES, sizeof(*sorted), compare_names);
+}
+
+/* Makes two sets of integers, of strings and of both in each size. One of the two has no limit for
+ * the encoding intset. */
+static void
+make_sets(struct prng *prng)
+{
+	static const unsigned reaches[] = {3, 40, 200, 700, HALF};
+	for (unsigned s = 0; s < SETS - 1; s++) {
+		unsigned reach = reaches[s % 5], kind = s % 3;
+		uint64_t percent = 50 + prng_below(prng, 50);
+		ck_assert_str_eq(run("CONFIG SET set-max-intset-entries %u", s % 2 ? 512 : NAMES),
+				 "+OK\r\n");
+		for (unsigned i = kind == 1 ? HALF : HALF - reach;
+		     i < (kind == 0 ? HALF : HALF + reach); i++) {
+			has[s][i] = prng_below(prng, 100) < percent;
+			if (has[s][i])
+				run("SADD s%u %s", s, names[i]);
+		}
+	}
+}
+
+/* Expects exactly the names that are marked, in any order, and clears their marks. Returns their
+ * number. */
+static unsigned
+check_names(const char *command, const char *keys, bool marked[NAMES])
+{
+	unsigned count = 0;
+	for (unsigned i = 0; i < NAMES; i++)
+		count += marked[i];
+	run("%s%s", command, keys);
+	char *rest, *head = strtok_r((char *)t.reply, "\r\n", &rest);
+	ck_assert_msg(head[0] == '*' && strtoul(head + 1, NULL, 10) == count,
+		      "%s%s: %s, expected %u", command, keys, head, count);
+	for (unsigned n = 0; n < count; n++) {
+		ck_assert(strtok_r(NULL, "\r\n", &rest) != NULL); /* the length */
+		const char *name = strtok_r(NULL, "\r\n", &rest);
+		const char **found = bsearch(&name, sorted, NAMES, sizeof(*sorted), compare_names);
+		ck_assert(found != NULL);
+		size_t i = (size_t)(*found - (char *)names) / sizeof(names[0]);
+		ck_assert_msg(marked[i], "%s%s: unexpected %s", command, keys, name);
+		marked[i] = false;
+	}
+	return count;
+}
+
+/* Half of the calls have operands of one kind only, whose keys can be compared. */
+static void
+check_random_operands(struct prng *prng)
+{
+	bool common[NAMES], only_first[NAMES], one_kind = prng_below(prng, 2);
+	char keys[8 * OPERANDS], *end = keys, expected[16];
+	unsigned count = 1 + (unsigned)prng_below(prng, OPERANDS);
+	unsigned first = (unsigned)prng_below(prng, SETS);
+	memcpy(common, has[first], sizeof(common));
+	memcpy(only_first, has[first], sizeof(only_first));
+	end += sprintf(end, " s%u", first);
+	for (unsigned k = 1; k < count; k++) {
+		unsigned s = (unsigned)(one_kind ? 3 * prng_below(prng, SETS / 3) + first % 3
+						 : prng_below(prng, SETS));
+		end += sprintf(end, " s%u", s);
+		for (unsigned i = 0; i < NAMES; i++) {
+			common[i] &= has[s][i];
+			only_first[i] &= !has[s][i];
+		}
+	}
+	check_names("SDIFF", keys, only_first);
+	unsigned size = check_names("SINTER", keys, common);
+	const unsigned limits[] = {0, 1 + (unsigned)prng_below(prng, size + 2)};
+	for (unsigned k = 0; k < 2; k++) {
+		sprintf(expected, ":%u\r\n", limits[k] > 0 && limits[k] < size ? limits[k] : size);
+		ck_assert_str_eq(run("SINTERCARD %u%s LIMIT %u", count, keys, limits[k]), expected);
+	}
+}
+
+START_TEST(intersections_and_differences_agree_with_arrays)
+{
+	struct prng prng;
+	prng_seed(&prng, 1);
+	session_fixture_open_group(&t, &group, 1);
+	make_names();
+	make_sets(&prng);
+	for (unsigned i = 0; i < 400; i++)
+		check_random_operands(&prng);
+	session_fixture_close(&t);
+}
+END_TEST
+
 int
 main(void)
 {
 	return RUN_CASES("large_values", a_difference_subtracts_small_large_and_missing_operands,
-			 random_members_are_distinct, ltrim_keeps_its_range);
+			 random_members_are_distinct, ltrim_keeps_its_range,
+			 intersections_and_differences_agree_with_arrays);
 }
