@@ -1,5 +1,5 @@
 golden_scripts = '-DGOLDEN_SCRIPTS="' + meson.project_source_root() / 'tests/golden/scripts/redis-7.0.15.txt' + '"'
-foreach name : ['boundaries', 'declared_keys', 'first_line', 'lib_string', 'library', 'script_cache', 'scripts_of_redis', 'short_script']
+foreach name : ['boundaries', 'declared_keys', 'first_line', 'lib_cmsgpack', 'lib_string', 'library', 'script_cache', 'scripts_of_redis', 'short_script']
   test('unit/' + name,
     executable('test_' + name, 'test_' + name + '.c', override_options: quick, dependencies: [script_dep, check],
       c_args: march + golden_scripts),
