@@ -1,10 +1,13 @@
-/* tests/unit/app/db/exec/test_text.c - double_parse() beside the C library's strtod(). */
+/* tests/unit/app/db/exec/test_text.c - double_parse() and span_is() beside the C library. */
 #include "app/db/exec/text.h"
 
+#include <ctype.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
+#include <strings.h>
 
+#include "app/db/exec/handler.h"
 #include "proto/base/prng.h"
 #include "tests/unit/runner.h"
 
@@ -52,8 +55,44 @@ START_TEST(decimals_are_rounded_as_by_strtod)
 }
 END_TEST
 
+/* Both are copied to memory of exactly their size. */
+static void
+check_word(const uint8_t *word, size_t len, const char *text)
+{
+	uint8_t *exact_word = memcpy(malloc(len), word, len);
+	char *exact_text = strdup(text);
+	bool want = len == strlen(text) && strncasecmp(text, (const char *)word, len) == 0;
+	if (span_is((struct span){exact_word, len}, exact_text) != want)
+		ck_abort_msg("\"%.*s\" and \"%s\": expected %d", (int)len, word, text, want);
+	free(exact_word);
+	free(exact_text);
+}
+
+/* Each pair of bytes is placed in a random word and text that otherwise differ only in case. */
+START_TEST(words_are_compared_as_by_strncasecmp)
+{
+	struct prng prng;
+	uint8_t word[20];
+	char text[sizeof(word)];
+	prng_seed(&prng, 1);
+	for (int pair = 0; pair < 256 * 256; pair++) {
+		size_t len = 1 + prng_below(&prng, sizeof(word) - 1), at = prng_below(&prng, len);
+		for (size_t k = 0; k <= len; k++) {
+			word[k] = (uint8_t)(1 + prng_below(&prng, 255));
+			text[k] = (char)tolower(word[k]);
+		}
+		word[at] = (uint8_t)(pair % 256);
+		text[at] = (char)tolower(pair / 256);
+		text[len] = '\0';
+		for (size_t word_len = len - 1; word_len <= len + 1; word_len++)
+			check_word(word, word_len, text);
+	}
+}
+END_TEST
+
 int
 main(void)
 {
-	return RUN_CASES("text", edges_are_parsed_as_by_strtod, decimals_are_rounded_as_by_strtod);
+	return RUN_CASES("text", edges_are_parsed_as_by_strtod, decimals_are_rounded_as_by_strtod,
+			 words_are_compared_as_by_strncasecmp);
 }
