@@ -14,8 +14,8 @@ static const struct {
 	/* clang-format off */
 	[SET_WAIT_NONE] = {"none", false, "nothing is in the way"},
 	[SET_WAIT_INIT] = {"init", false,
-		"all three nodes are new. Send CLUSTER INIT to one of them. If the set has existed "
-		"before, check dir and the volumes instead"},
+		"all three nodes are new. Send CLUSTER INIT to the one that has keys, or else to "
+		"any. If the set has existed before, check dir and the volumes instead"},
 	[SET_WAIT_LOAD] = {"load", true, "is still loading its files"},
 	[SET_WAIT_ANSWER] = {"answer", true, "does not answer. Start it, or correct replica-set"},
 	[SET_WAIT_LOGIN] = {"login", true,
