@@ -2,7 +2,7 @@
 #pragma once
 
 /*
- * This is the newest Redis of which all core commands work. Clients choose features by it. Replicas
- * and primaries do not read it, and RDB files name the oldest server that loads them instead.
+ * All core commands of this Redis work. Clients choose features by it. Replicas and primaries do
+ * not read it, and RDB files name the oldest server that loads them instead.
  */
 #define REPORTED_VERSION "8.0.0"

@@ -193,6 +193,7 @@ def test_one_shard():
             machine.run(start)
         wait_until(lambda: client(primary).info()["sync_waits_for"] == "init", "the nodes see each other")
         primary.run(create)
+        assert client(primary).set("first", 1) and client(primary).delete("first")  # at once
         desk.run(f"{LOGIN}\n{start_proxy}")
         fill(primary)
         await_keys(replicas)
