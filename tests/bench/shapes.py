@@ -181,7 +181,7 @@ def main() -> int:
     parser.add_argument("--passes", type=int, default=4, help="through the list (4)")
     peers = parser.add_mutually_exclusive_group()
     peers.add_argument("--ours-only", action="store_true", help="no peers, as for a profile")
-    peers.add_argument("--against", metavar="BINARY", type=os.path.abspath, help="another build of the node")
+    peers.add_argument("--against", metavar="BINARY", help="another build of the node")
     options = parser.parse_args()
     known: dict[str, Shape | File] = {shape.name: shape for shape in COMMANDS + SIZES + WORK + HELD_OUT}
     known |= {f"{verb}-{file.name}": file for file in FILES for verb in ("save", "load")}
@@ -194,7 +194,7 @@ def main() -> int:
         print("\n".join(wanted))
         return 0
     versions = () if options.ours_only or options.against else stock.CURRENT
-    builds = {"other": options.against} if options.against else {}
+    builds = {"other": os.path.abspath(options.against)} if options.against else {}
     print_header(*(stock.find(version).server for version in versions))
     print(f"\n{'shape, ns':<28}", *(f"{name:>11}" for name in (POLLIS, *versions, *builds)), f"{'ratio':>6}")
     with servers([POLLIS, *versions, *builds.values()]) as everyone:
