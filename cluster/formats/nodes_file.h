@@ -13,6 +13,7 @@
  *                                     wonOffset and termResumed
  *     vars failbacks <n>              ours (failback.h)
  *     vars grantee <id>               ours (grant_note.h)
+ *     vars replicaSet <name>,<address>,<address>,<address>   ours (view.h, struct set_note)
  *     vars syncPromise <n>            ours, once sync-replication has been on (consent.h)
  *     vars syncNote <replication id>,<offset>,<epoch>[,<id>[,<id>]]   ours (sync_facts.h)
  *     vars tiebreak:<n> <winner>      ours (arbiter.h)
@@ -83,7 +84,7 @@ static inline size_t
 nodes_file_size_max(uint32_t nodes_max)
 {
 	return ((size_t)nodes_max + 1) * 1472 + 256 + (size_t)SLOT_COUNT * (6 + 51) +
-	       (size_t)ARBITER_TIEBREAKS_MAX * 75;
+	       (size_t)ARBITER_TIEBREAKS_MAX * 75 + sizeof("vars replicaSet ") + SET_NOTE_MAX;
 }
 
 /* Writes the file's text to at, and returns the bytes needed. The text is complete only if that is

@@ -102,9 +102,10 @@ struct cluster_node {
 	uint32_t report_version;   /* of the report that the last turn has seen */
 	struct timeline timeline;
 	uint64_t saved_offset;
-	uint64_t doubted_ms; /* repl_facts.primary_doubted_ms in the last turn */
-	bool link_was_up;    /* to our primary, in the last turn */
-	uint32_t grantee;    /* slot_claim.grantee in the last turn */
+	uint64_t doubted_ms;             /* repl_facts.primary_doubted_ms in the last turn */
+	bool link_was_up;                /* to our primary, in the last turn */
+	uint32_t grantee;                /* slot_claim.grantee in the last turn */
+	struct replica_set recorded_set; /* by set_folder_record() */
 	struct cluster_node_counters counters;
 };
 
@@ -123,6 +124,13 @@ bool save_is_over(const struct cluster_node *node);
 /* Takes finished saves from the helper thread, and repeats failed ones. Returns the number of the
  * state that is on disk and quiesced, or 0. */
 uint64_t save_turn(struct cluster_node *node);
+/* set_folder.c. Returns false, with the reason in error, if the view that was just loaded is not
+ * that of this member of a replica set. */
+bool set_folder_fits(const struct cluster_node *node, char error[CLUSTER_NODE_ERROR_MAX]);
+/* Copies the directive replica-set into the view. Returns whether that has changed the view. */
+bool set_folder_record(struct cluster_node *node);
+/* Records the addresses after a CONFIG SET, and lets the next step save them. */
+void set_folder_follow_config(struct cluster_node *node);
 /* hold.c. Call it after a turn's steps, before their beats leave. */
 void hold_turn(struct cluster_node *node);
 /* effects.c. Carries out the effects of the last step. */

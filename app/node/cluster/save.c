@@ -90,10 +90,14 @@ load(struct cluster_node *node, char error[CLUSTER_NODE_ERROR_MAX])
 		snprintf(error, CLUSTER_NODE_ERROR_MAX,
 			 "%.110s, line %u: %s: restore it, or move it away to start as a new node",
 			 job->path, line, nodes_file_status_text(status));
-	if (status == NODES_FILE_OK || status == NODES_FILE_EMPTY)
-		return take_key(node, status == NODES_FILE_EMPTY, error);
-	log_warning("Unrecoverable error: corrupted cluster config file.");
-	return false;
+	if (status != NODES_FILE_OK && status != NODES_FILE_EMPTY) {
+		log_warning("Unrecoverable error: corrupted cluster config file.");
+		return false;
+	}
+	if (!set_folder_fits(node, error))
+		return false;
+	node->save.dirty |= set_folder_record(node) && status == NODES_FILE_OK;
+	return take_key(node, status == NODES_FILE_EMPTY, error);
 }
 
 static void

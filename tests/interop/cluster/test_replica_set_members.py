@@ -2,6 +2,8 @@
 import contextlib
 import json
 import os
+import pathlib
+import re
 import shutil
 import signal
 import subprocess
@@ -293,6 +295,78 @@ def test_a_stranger_waits_until_the_set_lists_it_as_another_machine():
         lab.start(3)
         wait_until(lambda: "lists other addresses" in lab.log(3), "the old machine stays out", WAIT_S)
         assert known_nodes(lab, lab.primary(1, 2, 4)) == 3
+
+
+def copy_folder(lab, source, target):
+    """The source keeps running, as under a snapshot of its volume."""
+    lab.lose_folder(target)
+    shutil.copytree(lab.home(source), lab.home(target))
+
+
+def assert_start_refused(lab, who, why):
+    before = pathlib.Path(lab.home(who), "nodes.conf").read_bytes()
+    with pytest.raises(AssertionError, match=why):
+        lab.start(who)
+    assert pathlib.Path(lab.home(who), "nodes.conf").read_bytes() == before
+
+
+@pytest.mark.shapes("kernel")
+def test_a_copy_of_a_members_folder_does_not_act_as_that_member():
+    with replica_set(*ALWAYS, count=6) as lab:
+        primary, replica, other = fill(lab)
+        copy_folder(lab, primary, 4)
+        for line, why in ((("staging", (4, 5, 6)), f"the replica set '{NAME}'"),
+                          (("staging", (1, 2, 3)), f"the replica set '{NAME}'"),
+                          ((NAME, (4, 5, 6)), f"other addresses, such as {lab.endpoint(1)}"),
+                          ((NAME, (1, 2, 3)), f"the member at {lab.endpoint(primary)}")):  # a cloned machine
+            lab.lines[4] = line
+            assert_start_refused(lab, 4, why)
+        copy_folder(lab, replica, other)
+        assert_start_refused(lab, other, f"the member at {lab.endpoint(replica)}")
+        shutil.rmtree(lab.home(other))
+        lab.start(other)
+        assert_whole(lab)
+
+        lab.kill_together(5, 6)
+        os.remove(f"{lab.home(4)}/nodes.conf")
+        lab.lines |= {who: ("staging", (4, 5, 6)) for who in (4, 5, 6)}
+        lab.start(4, 5, 6)
+        lab.found(at=4, members=(4, 5, 6))
+        assert_whole(lab, 4, 5, 6)
+        lab.ask(lab.primary(4, 5, 6), "FLUSHALL")
+        assert_whole(lab)
+
+
+@pytest.mark.shapes("kernel")
+def test_members_move_with_their_folders_until_no_address_is_the_same():
+    with replica_set(*ALWAYS, count=6) as lab:
+        fill(lab)
+        members = [1, 2, 3]
+        for old, new in (1, 4), (2, 5), (3, 6):
+            own_id = lab.ask(old, "CLUSTER", "MYID")
+            lab.kill(old)
+            copy_folder(lab, old, new)
+            members[old - 1] = new
+            lab.lines |= {who: (NAME, tuple(members)) for who in members}
+            for who in set(members) - {new}:
+                ask(lab, who, "CONFIG", "SET", "replica-set", " ".join(lab.line(who)))
+                wait_until(lambda: ",".join(lab.line(who)) in pathlib.Path(lab.home(who), "nodes.conf").read_text(), "the list is saved")
+            lab.start(new)
+            assert_whole(lab, *members)
+            assert lab.ask(new, "CLUSTER", "MYID") == own_id
+
+
+def test_a_set_is_renamed_by_removing_its_line_from_the_folders():
+    with replica_set(*ALWAYS) as lab:
+        fill(lab)
+        lab.kill_together(1, 2, 3)
+        for who in 1, 2, 3:
+            file = pathlib.Path(lab.home(who), "nodes.conf")
+            file.write_text(re.sub("vars replicaSet .*\n", "", file.read_text()))
+            lab.lines[who] = "store", (1, 2, 3)
+        lab.start(1, 2, 3)
+        assert_whole(lab)
+        assert "vars replicaSet store," in file.read_text()
 
 
 @pytest.mark.parametrize("sender", [4, 5, 6])

@@ -272,6 +272,20 @@ START_TEST(a_file_with_keys_loads)
 }
 END_TEST
 
+START_TEST(the_line_of_a_replica_set_is_kept)
+{
+	char text[2048] = "";
+	struct cluster *c = view_new(NODES_MAX, &config);
+	read_ok(c, golden("pollis-set", 1));
+	ck_assert_str_eq(c->set_note.ip, "127.0.0.1");
+	ck_assert_uint_eq(c->set_note.port, 17201);
+	ck_assert_uint_lt(nodes_file_write(c, &facts, text, sizeof(text)), sizeof(text));
+	ck_assert_ptr_nonnull(strstr(
+		text, "vars replicaSet shop,127.0.0.1:17201,127.0.0.1:17202,127.0.0.1:17203\n"));
+	free(c);
+}
+END_TEST
+
 START_TEST(a_file_with_failbacks_loads)
 {
 	struct cluster *c = view_new(NODES_MAX, &config);
@@ -528,6 +542,7 @@ longest_text(uint32_t nodes_max)
 	struct cluster *c = view_new(nodes_max, &config);
 	c->high = nodes_max;
 	c->own_key.exists = true;
+	memset(c->set_note.line, 's', SET_NOTE_MAX - 1);
 	c->live.current_epoch = c->live.last_vote_epoch = UINT64_MAX;
 	for (uint32_t i = 0; i < nodes_max; i++) {
 		struct node *n = &c->nodes[i];
@@ -911,7 +926,8 @@ main(void)
 		a_roster_of_the_first_form_gets_our_primary, a_file_with_a_promise_and_a_note_loads,
 		a_file_with_a_revocable_claim_loads, a_file_with_the_note_of_a_grant_loads,
 		a_file_with_an_orderly_stop_loads, the_note_about_an_absent_member_is_kept,
-		a_file_with_keys_loads, a_file_with_failbacks_loads, a_file_with_terms_loads,
+		a_file_with_keys_loads, the_line_of_a_replica_set_is_kept,
+		a_file_with_failbacks_loads, a_file_with_terms_loads,
 		tiebreaks_and_their_winners_outlast_a_restart, a_golden_file_says_who_owns_what,
 		a_replica_speaks_for_its_primary, what_is_written_reads_as_the_same,
 		our_ports_and_names_are_those_of_the_configuration,
