@@ -13,7 +13,8 @@
  *                                     wonOffset and termResumed
  *     vars failbacks <n>              ours (failback.h)
  *     vars grantee <id>               ours (grant_note.h)
- *     vars replicaSet <name>,<address>,<address>,<address>   ours (view.h, struct set_note)
+ *     vars replicaSet <name>,<address>,<address>,<address> [replicaSetSelf <address>]
+ *                                     ours (view.h, struct set_note)
  *     vars syncPromise <n>            ours, once sync-replication has been on (consent.h)
  *     vars syncNote <replication id>,<offset>,<epoch>[,<id>[,<id>]]   ours (sync_facts.h)
  *     vars tiebreak:<n> <winner>      ours (arbiter.h)
@@ -78,13 +79,14 @@ const char *nodes_file_status_text(enum nodes_file_status status);
 /*
  * Returns the most that nodes_file_write() needs for a view of so many nodes. A node's lines
  * have less than 1472 bytes without its slots. A slot takes at most 6 bytes at its owner
- * (" 16383") and 51 as an open slot (" [16383->-<id>]"). A tiebreak takes at most 75 bytes.
+ * (" 16383") and 51 as an open slot (" [16383->-<id>]"). A tiebreak takes at most 75 bytes, and
+ * the line of a replica set less than its struct.
  */
 static inline size_t
 nodes_file_size_max(uint32_t nodes_max)
 {
 	return ((size_t)nodes_max + 1) * 1472 + 256 + (size_t)SLOT_COUNT * (6 + 51) +
-	       (size_t)ARBITER_TIEBREAKS_MAX * 75 + sizeof("vars replicaSet ") + SET_NOTE_MAX;
+	       (size_t)ARBITER_TIEBREAKS_MAX * 75 + sizeof(struct set_note);
 }
 
 /* Writes the file's text to at, and returns the bytes needed. The text is complete only if that is

@@ -127,7 +127,8 @@ uint64_t save_turn(struct cluster_node *node);
 /* set_folder.c. Returns false, with the reason in error, if the view that was just loaded is not
  * that of this member of a replica set. */
 bool set_folder_fits(const struct cluster_node *node, char error[CLUSTER_NODE_ERROR_MAX]);
-/* Copies the directive replica-set into the view. Returns whether that has changed the view. */
+/* Copies the directive replica-set and our place in it into the view. Returns whether that has
+ * changed the view. Like set_folder_fits(), it may wait for DNS. */
 bool set_folder_record(struct cluster_node *node);
 /* Records the addresses after a CONFIG SET, and lets the next step save them. */
 void set_folder_follow_config(struct cluster_node *node);

@@ -2,22 +2,64 @@
  *
  * Members know each other by the IDs and keys in nodes.conf, and follow a known node to any
  * address. A copy of a folder would therefore act as its original, and could become a second
- * primary. So nodes.conf records the directive, and a folder that has joined a set starts only
- * under the same name, with one of the same addresses, and not beside its listed original.
+ * primary. So nodes.conf records the directive, and which of its addresses is ours.
+ *
+ * A folder that has joined a set starts only under the set's name. On another machine it also needs
+ * a list that says that the member has moved: without its old address, but with one of the others.
+ * A restart at the same IP address needs no DNS.
  */
 #include <stdio.h>
 #include <string.h>
 #include <strings.h>
 
-#include "app/net/kernel/tcp_socket.h"
 #include "app/node/cluster/cluster_node_state.h"
+#include "app/sys/process/bind.h"
+#include "app/sys/threads/resolver.h"
 #include "cluster/core/persist.h"
 
-#define CORRECT_OR_FOUND                                                                           \
-	"correct dir or replica-set. To found another set with this folder's keys, delete that "   \
-	"file"
+#define SEE_MANUAL "\"Lost and copied folders\" in one-shard.md has the other cases"
 
 static_assert(SET_NOTE_MAX >= SET_NAME_MAX + SET_MEMBERS * SET_ADDRESS_MAX, "any line fits");
+static_assert(SET_NOTE_SELF_MAX >= SET_ADDRESS_MAX, "any address fits");
+
+enum owner { OWNER_UNKNOWN, OWNER_SELF, OWNER_OTHER };
+
+/* ---- addresses ---- */
+
+static bool
+has_port(const struct config *config, uint16_t port)
+{
+	return port == config->port || port == config->tls_port ||
+	       port == config->cluster_announce_port || port == config->cluster_announce_tls_port;
+}
+
+static enum owner
+owner_of(const struct config *config, const char *host, uint16_t port)
+{
+	struct address ip;
+	enum owner owner = OWNER_UNKNOWN;
+	if (host[0] == '\0')
+		return OWNER_UNKNOWN;
+	if (!has_port(config, port))
+		return OWNER_OTHER;
+	if (strcasecmp(host, config->cluster_announce_ip) == 0)
+		return OWNER_SELF;
+	for (unsigned family = 0; family < ADDRESS_FAMILIES && owner != OWNER_SELF; family++)
+		if (resolver_ask(host, family, &ip) == 0)
+			owner = bind_node_has(config, ip) ? OWNER_SELF : OWNER_OTHER;
+	return owner;
+}
+
+static bool
+shares_address(const struct replica_set *a, const struct replica_set *b)
+{
+	for (unsigned i = 0; i < SET_MEMBERS; i++)
+		if (replica_set_lists(a, &b->members[i]))
+			return true;
+	return false;
+}
+
+/* ---- the note ---- */
 
 static void
 replace_all(char *text, char from, char to)
@@ -36,92 +78,16 @@ recorded_set(struct set_note note)
 	return set;
 }
 
+static struct set_address
+recorded_self(const struct set_note *note)
+{
+	struct set_address self;
+	return set_address_parse(note->self, &self) ? self : (struct set_address){0};
+}
+
+/* Returns whether the note has changed. */
 static bool
-shares_address(const struct replica_set *a, const struct replica_set *b)
-{
-	for (unsigned i = 0; i < SET_MEMBERS; i++)
-		if (replica_set_lists(a, &b->members[i]))
-			return true;
-	return false;
-}
-
-static bool
-is_own_address(const struct cluster_node *node, const struct set_address *address)
-{
-	const struct cluster_config *own = &node->cluster->config;
-	struct address ip;
-	if (address->port != own->port)
-		return false;
-	if (strcasecmp(address->host, own->ip) == 0)
-		return true;
-	if (!address_parse(span_of(address->host), &ip))
-		return false;
-	union socket_address at = socket_address_of(ip, 0, 0);
-	return node->of.learns_address
-		       ? tcp_socket_can_bind(&at)
-		       : address_equal(ip, networks_own(&node->of.config->networks, ip));
-}
-
-/* Returns the listed address at which nodes.conf was written, unless it is ours. A member that has
- * moved is no longer listed at its old address. */
-static const struct set_address *
-listed_original(const struct cluster_node *node)
-{
-	const struct set_note *note = &node->cluster->set_note;
-	for (unsigned i = 0; i < SET_MEMBERS; i++) {
-		const struct set_address *a = &node->of.config->replica_set.members[i];
-		if (a->port == note->port && strcasecmp(a->host, note->ip) == 0)
-			return is_own_address(node, a) ? NULL : a;
-	}
-	return NULL;
-}
-
-static bool
-is_of_this_member(const struct cluster_node *node, char error[CLUSTER_NODE_ERROR_MAX])
-{
-	const struct replica_set *set = &node->of.config->replica_set;
-	const struct replica_set recorded = recorded_set(node->cluster->set_note);
-	const struct set_address *original = listed_original(node);
-	char address[SET_ADDRESS_MAX];
-	if (strcmp(recorded.name, set->name) != 0)
-		snprintf(error, CLUSTER_NODE_ERROR_MAX,
-			 "cluster-config-file belongs to the replica set '%s': " CORRECT_OR_FOUND,
-			 recorded.name);
-	else if (!shares_address(set, &recorded))
-		snprintf(error, CLUSTER_NODE_ERROR_MAX,
-			 "cluster-config-file belongs to a replica set at other addresses, such as "
-			 "%.80s: " CORRECT_OR_FOUND,
-			 set_address_text(&recorded.members[0], address));
-	else if (original != NULL)
-		snprintf(error, CLUSTER_NODE_ERROR_MAX,
-			 "cluster-config-file belongs to the member at %.60s, and this node has "
-			 "another address: correct dir or the volume. If that member has the same "
-			 "files, start this node with an empty folder",
-			 set_address_text(original, address));
-	else
-		return true;
-	return false;
-}
-
-bool
-set_folder_fits(const struct cluster_node *node, char error[CLUSTER_NODE_ERROR_MAX])
-{
-	const struct cluster *c = node->cluster;
-	if (!c->config.is_replica_set)
-		return true;
-	if (c->voter_count > 1) { /* a member serves all keys, also those that another shard has */
-		snprintf(error, CLUSTER_NODE_ERROR_MAX,
-			 "the cluster in cluster-config-file has %u shards, and a replica set has "
-			 "one: correct dir, or remove replica-set",
-			 c->voter_count);
-		return false;
-	}
-	bool is_new = c->node_count == 1 && c->voter_count == 0;
-	return is_new || c->set_note.line[0] == '\0' || is_of_this_member(node, error);
-}
-
-bool
-set_folder_record(struct cluster_node *node)
+record_line(struct cluster_node *node)
 {
 	char line[SET_NOTE_MAX] = "";
 	node->recorded_set = node->of.config->replica_set;
@@ -132,11 +98,92 @@ set_folder_record(struct cluster_node *node)
 	return differs;
 }
 
+/* Returns whether the note has changed. */
+static bool
+record_self(const struct config *config, struct set_note *note, bool anew)
+{
+	struct set_address self = recorded_self(note);
+	if (!replica_set_exists(&config->replica_set) ||
+	    (!anew && replica_set_lists(&config->replica_set, &self)))
+		return false;
+	note->self[0] = '\0';
+	for (unsigned i = 0; i < SET_MEMBERS && note->self[0] == '\0'; i++) {
+		const struct set_address *listed = &config->replica_set.members[i];
+		if (owner_of(config, listed->host, listed->port) == OWNER_SELF)
+			set_address_text(listed, note->self);
+	}
+	return self.port != 0 || note->self[0] != '\0';
+}
+
+/* ---- the start ---- */
+
+static bool
+is_new(const struct cluster *c)
+{
+	return c->node_count == 1 && c->voter_count == 0;
+}
+
+static bool
+is_of_this_member(const struct config *config, const struct set_note *note,
+		  char error[CLUSTER_NODE_ERROR_MAX])
+{
+	const struct replica_set *set = &config->replica_set, recorded = recorded_set(*note);
+	const struct set_address self = recorded_self(note);
+	char address[SET_ADDRESS_MAX];
+	if (strcmp(recorded.name, set->name) != 0) {
+		snprintf(error, CLUSTER_NODE_ERROR_MAX,
+			 "cluster-config-file belongs to the replica set '%s': correct dir or "
+			 "replica-set. " SEE_MANUAL,
+			 recorded.name);
+		return false;
+	}
+	enum owner owner = owner_of(config, note->ip, note->port) == OWNER_SELF
+				   ? OWNER_SELF
+				   : owner_of(config, self.host, self.port);
+	if (owner == OWNER_OTHER && replica_set_lists(set, &self))
+		snprintf(error, CLUSTER_NODE_ERROR_MAX,
+			 "cluster-config-file belongs to the member at %.64s, and this node lacks "
+			 "that address: check the network, dir and the volume. " SEE_MANUAL,
+			 note->self);
+	else if (owner != OWNER_SELF && !shares_address(set, &recorded))
+		snprintf(error, CLUSTER_NODE_ERROR_MAX,
+			 "cluster-config-file belongs to a replica set at other addresses, such as "
+			 "%.64s: correct dir or replica-set. " SEE_MANUAL,
+			 set_address_text(&recorded.members[0], address));
+	else
+		return true;
+	return false;
+}
+
+bool
+set_folder_fits(const struct cluster_node *node, char error[CLUSTER_NODE_ERROR_MAX])
+{
+	const struct cluster *c = node->cluster;
+	/* A member serves all keys, also those that another shard has. */
+	if (c->config.is_replica_set && c->voter_count > 1) {
+		snprintf(error, CLUSTER_NODE_ERROR_MAX,
+			 "the cluster in cluster-config-file has %u shards, and a replica set has "
+			 "one: correct dir, or remove replica-set",
+			 c->voter_count);
+		return false;
+	}
+	return is_new(c) || c->set_note.line[0] == '\0' ||
+	       is_of_this_member(node->of.config, &c->set_note, error);
+}
+
+bool
+set_folder_record(struct cluster_node *node)
+{
+	bool has_changed = record_line(node);
+	return record_self(node->of.config, &node->cluster->set_note, is_new(node->cluster)) ||
+	       has_changed;
+}
+
 void
 set_folder_follow_config(struct cluster_node *node)
 {
 	const struct replica_set *set = &node->of.config->replica_set;
 	if (replica_set_exists(set) && !replica_set_same_members(set, &node->recorded_set) &&
-	    set_folder_record(node))
+	    record_line(node))
 		persist_want(node->cluster);
 }

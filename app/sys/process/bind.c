@@ -94,6 +94,14 @@ bind_own_words(const struct networks *networks, const char *more, char *words, s
 		 more[0] != '\0' ? " " : "", more);
 }
 
+static struct address
+ip_of(const struct ifaddrs *entry)
+{
+	const union socket_address *s = (const void *)entry->ifa_addr;
+	bool is_ip = s != NULL && (s->any.sa_family == AF_INET || s->any.sa_family == AF_INET6);
+	return is_ip ? socket_address_ip(s) : ADDRESS_NONE;
+}
+
 struct address
 bind_find_unnamed(const struct bind_list *list, const struct networks *networks)
 {
@@ -103,10 +111,7 @@ bind_find_unnamed(const struct bind_list *list, const struct networks *networks)
 		return found;
 	for (const struct ifaddrs *at = all; at != NULL && address_is_none(found);
 	     at = at->ifa_next) {
-		const union socket_address *s = (const void *)at->ifa_addr;
-		if (s == NULL || (s->any.sa_family != AF_INET && s->any.sa_family != AF_INET6))
-			continue;
-		struct address address = socket_address_ip(s);
+		struct address address = ip_of(at);
 		if (address_is_unicast(address) && !address_is_link_local(address) &&
 		    !address_equal(address, networks_own(networks, address)) &&
 		    bind_covers(list, address) && !bind_names(list, address))
@@ -114,6 +119,21 @@ bind_find_unnamed(const struct bind_list *list, const struct networks *networks)
 	}
 	freeifaddrs(all);
 	return found;
+}
+
+/* bind() would not tell: with ip_nonlocal_bind, it accepts every address. */
+bool
+bind_node_has(const struct config *config, struct address address)
+{
+	struct ifaddrs *all;
+	bool has = address_equal(address, networks_own(&config->networks, address)) ||
+		   address_is_loopback(address);
+	if (has || !config_uses_kernel(config) || getifaddrs(&all) < 0)
+		return has;
+	for (const struct ifaddrs *at = all; at != NULL && !has; at = at->ifa_next)
+		has = address_equal(address, ip_of(at));
+	freeifaddrs(all);
+	return has;
 }
 
 bool

@@ -37,6 +37,9 @@ void bind_own_words(const struct networks *networks, const char *more, char *wor
 /* Returns an address of this machine that only a wildcard covers, or ADDRESS_NONE. The node's own,
  * loopback and link-local addresses do not count. */
 struct address bind_find_unnamed(const struct bind_list *list, const struct networks *networks);
+/* Returns whether the address is the node's own, a loopback address, or one of the machine whose
+ * kernel the node uses. */
+bool bind_node_has(const struct config *config, struct address address);
 /* Writes a warning if the node would listen nowhere, or not at an address that the list names.
  * On a shared interface it warns only if XDP would carry no client. Otherwise it returns false. */
 bool bind_warning(const struct bind_list *list, const struct config *config, char *text,

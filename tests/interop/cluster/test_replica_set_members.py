@@ -10,7 +10,8 @@ import subprocess
 
 import pytest
 
-from lab import BUILD, ROOT, Connection, Down, RedisServer, Refusal, fields, stays, wait_until
+from lab import BUILD, PORT, ROOT, Connection, Down, RedisServer, Refusal, fields, stays, wait_until
+from lab.network import Bridge, Hosts
 from lab.replica_set import NAME, ReplicaSet, replica_set
 from lab.resp import LocalConnection
 from lab.sync_shard import ALWAYS, WAIT_S
@@ -354,6 +355,58 @@ def test_members_move_with_their_folders_until_no_address_is_the_same():
             lab.start(new)
             assert_whole(lab, *members)
             assert lab.ask(new, "CLUSTER", "MYID") == own_id
+
+
+class NamedSet(ReplicaSet):
+    """Its lists have host names while uses_names is set."""
+    uses_names = True
+
+    def line(self, who):
+        name, members = self.lines.get(who, (NAME, (1, 2, 3)))
+        return [name, *(f"db{member}:{PORT}" for member in members)] if self.uses_names else super().line(who)
+
+
+@pytest.mark.shapes("kernel")
+def test_a_folder_follows_its_host_name_and_not_a_clone(tmp_path):
+    hosts, own = Hosts(tmp_path), {}
+    with NamedSet(*ALWAYS, count=4, own_options=lambda who: own.get(who, ())) as lab:
+        lab.kill_together(1, 2, 3, 4)
+        for who in 1, 2, 3:
+            hosts.set(f"db{who}", lab.address(who)[0])
+        lab.start(1, 2, 3)
+        lab.found()
+        fill(lab)
+        copy_folder(lab, 3, 4)
+        assert_start_refused(lab, 4, f"the member at db3:{PORT}")
+        own[4] = ("--replica-set", "", "--cluster-enabled", "yes")
+        assert_start_refused(lab, 4, f"the replica set '{NAME}'")
+
+        for lab.uses_names in False, True:  # the same machine, with a list in other words
+            lab.kill(3)
+            lab.start(3)
+            assert_whole(lab)
+        lab.kill(3)
+        own.clear()
+        copy_folder(lab, 3, 4)
+        hosts.set("db3", lab.address(4)[0])  # as when a container gets another address
+        lab.start(4)
+        assert_whole(lab, 1, 2, 4)
+
+
+class BothFamilies(Bridge):
+    def options(self, who):
+        return ["--ip", f"{self.address(who)[0]}/24", f"fd00:78::{10 + who}/64", "--port", str(PORT)]
+
+
+def test_a_member_with_both_ip_versions_forgets_its_former_address():
+    with replica_set(*ALWAYS, count=4, network=BothFamilies, lines={4: (NAME, (1, 2, 4))}) as lab:
+        fill(lab)
+        lab.kill(3)
+        copy_folder(lab, 3, 4)
+        lab.start(4)
+        assert_whole(lab, 1, 2, 4)
+        wait_until(lambda: re.search(rf"{lab.endpoint(4)}@\S+ myself", pathlib.Path(lab.home(4), "nodes.conf").read_text()),
+                   "the node has saved its new address")
 
 
 def test_a_set_is_renamed_by_removing_its_line_from_the_folders():

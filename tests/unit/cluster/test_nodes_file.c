@@ -280,8 +280,9 @@ START_TEST(the_line_of_a_replica_set_is_kept)
 	ck_assert_str_eq(c->set_note.ip, "127.0.0.1");
 	ck_assert_uint_eq(c->set_note.port, 17201);
 	ck_assert_uint_lt(nodes_file_write(c, &facts, text, sizeof(text)), sizeof(text));
-	ck_assert_ptr_nonnull(strstr(
-		text, "vars replicaSet shop,127.0.0.1:17201,127.0.0.1:17202,127.0.0.1:17203\n"));
+	ck_assert_ptr_nonnull(
+		strstr(text, "vars replicaSet shop,127.0.0.1:17201,127.0.0.1:17202,127.0.0.1:17203 "
+			     "replicaSetSelf 127.0.0.1:17201\n"));
 	free(c);
 }
 END_TEST
@@ -543,6 +544,7 @@ longest_text(uint32_t nodes_max)
 	c->high = nodes_max;
 	c->own_key.exists = true;
 	memset(c->set_note.line, 's', SET_NOTE_MAX - 1);
+	memset(c->set_note.self, 's', SET_NOTE_SELF_MAX - 1);
 	c->live.current_epoch = c->live.last_vote_epoch = UINT64_MAX;
 	for (uint32_t i = 0; i < nodes_max; i++) {
 		struct node *n = &c->nodes[i];
