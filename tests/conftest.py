@@ -2,6 +2,7 @@
 import gc
 import os
 import re
+import signal
 import tempfile
 import threading
 import time
@@ -23,6 +24,11 @@ def pytest_addoption(parser):
     parser.addoption("--shape", choices=SHAPES, default=os.environ.get("POLLIS_SHAPE"),
                      help="run every test in this shape, and in no other")
     parser.addoption("--part", choices=long_parts.PARTS, help="run only tests of this long part")
+
+
+def pytest_configure():
+    """A shell's background job ignores SIGINT, and the programs under test would inherit that."""
+    signal.signal(signal.SIGINT, signal.default_int_handler)
 
 
 def pytest_report_header():
