@@ -91,7 +91,7 @@
 hidden byte off, entries_max, epoch_max, lags_max, census, notices;
 hidden byte always;  /* nodes with appendfsync always */
 hidden byte arbiters; /* min-sync-replicas 0 */
-hidden byte i, k, g, s, y, z, t;
+hidden byte i, k, g, s, y, z, tie;
 byte restarts, shutdowns, changes, lags, resets; /* how many are left */
 byte up;  /* nodes that exist, and have not crashed for good */
 
@@ -187,14 +187,14 @@ inline commit(p, e) {
 #define REPLACES(n, e) (AHEAD(e, mark[n]) || IN(n, whole) && epoch[e] == epoch[mark[n]] && e == known[n] || !RULE(MARK_RISES))
 inline save_mark(n, e) { WHEN(REPLACES(n, e), mark[n] = e) }
 
-#define SAME_ROSTER(e) (epoch[e] == leads[n] && set[e] == s && nodes[e] == y && IN(e, pending) == z && tiebreak[e] == t)
-/* With the set s, the nodes y, pending z and the tiebreak t. lag: the mark is not saved yet. */
+#define SAME_ROSTER(e) (epoch[e] == leads[n] && set[e] == s && nodes[e] == y && IN(e, pending) == z && tiebreak[e] == tie)
+/* With the set s, the nodes y, pending z and the tiebreak tie. lag: the mark is not saved yet. */
 inline append(n, lag) {
 	entries++;
 	path[entries] = path[last[n]] | BIT(entries);
 	offset[entries] = offset[last[n]] + 1;
 	since[entries] = (SAME_ROSTER(last[n]) -> since[last[n]] : entries);
-	epoch[entries] = leads[n]; set[entries] = s; nodes[entries] = y; tiebreak[entries] = t;
+	epoch[entries] = leads[n]; set[entries] = s; nodes[entries] = y; tiebreak[entries] = tie;
 	pending = pending | z << entries;
 	last[n] = entries; known[n] = since[entries];
 	tip[leads[n]] = entries;
@@ -214,7 +214,7 @@ inline append(n, lag) {
 inline write(n, x, lag) {
 	d_step {
 		leads[n] && ROOM && lags >= lag && (x -> MAY_NAME(n, x) : arbiters && !MEMBERS(n)) ->
-		s = x; y = nodes[last[n]]; z = STAYS_PENDING(n); t = tiebreak[last[n]];
+		s = x; y = nodes[last[n]]; z = STAYS_PENDING(n); tie = tiebreak[last[n]];
 		append(n, lag)
 	}
 }
@@ -225,7 +225,7 @@ inline hand_over(n) { /* if nobody takes over, its next entry asks for a lease a
 		shutdowns--;
 		printf("node %d gives up its lease\n", n);
 		ADD(leaseless, entries + 1);
-		s = set[last[n]]; y = nodes[last[n]]; z = IN(last[n], pending); t = tiebreak[last[n]];
+		s = set[last[n]]; y = nodes[last[n]]; z = IN(last[n], pending); tie = tiebreak[last[n]];
 		append(n, 0)
 	}
 }
@@ -239,7 +239,7 @@ inline change(n, m, lag) { /* it drops one of two members, or adds one */
 		y = nodes[last[n]] ^ BIT(m);
 		s = (MEMBERS(n) == 0 -> BIT(m) : MEMBERS(n) & ~BIT(m));
 		z = IN(m, y) && MEMBERS(n) != 0;
-		t = (arbiters && !MEMBERS(n) -> BIT(entries + 1) : 0);
+		tie = (arbiters && !MEMBERS(n) -> BIT(entries + 1) : 0);
 		append(n, lag)
 	}
 }
@@ -254,7 +254,7 @@ inline set_arbiter(n, has_one, lag) { /* it adds, replaces or removes the arbite
 		!IN(last[n], pending) && MEMBERS(n) && SINGLE(MEMBERS(n)) && (has_one || tiebreak[last[n]]) ->
 		changes--;
 		s = MEMBERS(n); y = nodes[last[n]]; z = has_one && RULE(TIEBREAK_KNOWN);
-		t = (has_one -> BIT(entries + 1) : 0);
+		tie = (has_one -> BIT(entries + 1) : 0);
 		append(n, lag)
 	}
 }
@@ -266,7 +266,7 @@ inline go_alone(n, lag) {
 		printf("node %d wins the tiebreak, and drops its replica\n", n);
 		SEE(SEE_NEW_ARBITER, pending & tiebreak[last[n]]);
 		won[n] = won[n] | tiebreak[last[n]];
-		s = 0; y = BIT(n); z = 0; t = 0;
+		s = 0; y = BIT(n); z = 0; tie = 0;
 		append(n, lag)
 	}
 }
@@ -396,10 +396,10 @@ inline claim(n, reset, lag) { /* the first mark is saved early, unless the node 
 		y = (AMONG == BIT(n) && RULE(CONSENT) -> BIT(n) : nodes[G]);
 		z = IN(G, pending) && !IN(n, set[G]) && RULE(KEEP_PENDING);
 		s = (z -> set[G] : (set[G] | AMONG) & ~BIT(n));
-		t = tiebreak[G];
-		WHEN(t && SINGLE(y), won[n] = won[n] | t; s = 0; t = 0);
+		tie = tiebreak[G];
+		WHEN(tie && SINGLE(y), won[n] = won[n] | tie; s = 0; tie = 0);
 		WHEN(leads[n] && RULE(BUMP), s = set[last[n]]; y = nodes[last[n]]; z = IN(last[n], pending);
-		     t = tiebreak[last[n]]);
+		     tie = tiebreak[last[n]]);
 		WHEN(!RULE(FIRST_SET) && n != 3, y = BIT(n) | BIT(3); s = BIT(3));
 		WHEN(!BY_PROOF, shown = shown & ~(gone & ~path[last[n]]));
 		WHEN(!leads[n], end_lease(n, reset));
