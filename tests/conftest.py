@@ -26,9 +26,10 @@ def pytest_addoption(parser):
     parser.addoption("--part", choices=long_parts.PARTS, help="run only tests of this long part")
 
 
-def pytest_configure():
+def pytest_configure(config):
     """A shell's background job ignores SIGINT, and the programs under test would inherit that."""
-    signal.signal(signal.SIGINT, signal.default_int_handler)
+    if not hasattr(config, "workerinput"):  # xdist's workers may run this outside their main thread
+        signal.signal(signal.SIGINT, signal.default_int_handler)
 
 
 def pytest_report_header():
