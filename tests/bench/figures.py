@@ -299,7 +299,7 @@ BENCHMARKS = {
     "aof": Benchmark("aof.txt", linked(r"^(ok|NOT MET): always"), "scripts/bench --only aof"),
     "memory": Benchmark("memory.txt", linked(r"^worst: "), "scripts/bench memory --stock valkey-9.1"),
     "lost-host": Benchmark("lost-host.txt", linked(r"^(ok|NOT MET): "),
-                           "scripts/bench lost-host --rounds 3 --only valkey pauses etcd clients"),
+                           "scripts/bench lost-host --rounds 3 --only valkey one pairs zone pauses etcd clients"),
     "failures": Benchmark("failures.txt", linked(r"^(ok|NOT MET): "), "scripts/bench failures"),
 }
 
