@@ -527,10 +527,15 @@ crossing_grants_expire(void)
 	clients_hurry(plan.shards - 1, last_primary());
 }
 
-/* With everysec, old keys must not become as unsafe as new writes by moving. */
+/* With everysec, old keys must not become as unsafe as new writes by moving. If the target's
+ * replicas are down, only its own file can keep them. */
 static void
 moved_keys_are_synced(void)
 {
+	unsigned replicas = copies_shard(last_primary()) & ~BIT(last_primary());
+	unsigned down = one_in(2) ? replicas : 0;
+	FOR_EACH (node, down)
+		faults_begin(CRASH, node, 10 * SECOND);
 	run_sleep(3 * SECOND);
 	clients_burst(SLOTS - 1); /* the target's next sync is then not due at once */
 	run_sleep(50 * MS);

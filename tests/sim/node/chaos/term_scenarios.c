@@ -119,15 +119,17 @@ winner_awaits_owner(void)
 	expect_key();
 }
 
-/* The voters drop their links during the cut. They then answer PINGs, but cannot send UPDATEs. */
+/* The voters drop their links during the cut, which lasts until their TCP has given up the FINs.
+ * They then answer PINGs, but cannot send UPDATEs. */
 static void
 winner_awaits_links(void)
 {
 	unsigned voters = run.nodes & ~copies_shard(0) & ~copies_shard(last_primary());
-	win_with_lost_slot(3 * T);
+	uint64_t cut_us = 150 * SECOND;
+	win_with_lost_slot(cut_us);
 	FOR_EACH (node, voters)
 		tell(node, "DEBUG DISABLE-CLUSTER-RECONNECTION 1");
-	run_sleep(5 * T);
+	run_sleep(cut_us + 2 * T);
 	FOR_EACH (node, voters)
 		tell(node, "DEBUG DISABLE-CLUSTER-RECONNECTION 0");
 	expect_key();
