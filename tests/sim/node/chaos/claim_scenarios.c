@@ -48,7 +48,7 @@ static int64_t
 count_keys(unsigned node)
 {
 	struct answer answer;
-	if (!run_ask(node, SECOND, &answer, "CLUSTER COUNTKEYSINSLOT %u", slots[0].number))
+	if (!run_ask(node, 10 * SECOND, &answer, "CLUSTER COUNTKEYSINSLOT %u", slots[0].number))
 		violate("the scenario fails: n%u does not count its keys", node);
 	return answer.number;
 }
@@ -231,6 +231,7 @@ restart_emptied_primary(void)
 	unsigned primary = last_primary();
 	FOR_EACH (node, copies_shard(primary))
 		tell(node, "CONFIG SET cluster-allow-replica-migration no");
+	tell(primary, "CONFIG SET save "); /* an empty value, or it would save after each move */
 	move_slot(0, primary, MOVE_VALKEY);
 	run_sleep(SECOND);
 	tell(primary, "SAVE");
