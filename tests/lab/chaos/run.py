@@ -41,7 +41,7 @@ class Run:
         """only: names of kinds of faults, else all; strict: no client may meet an error but redirections, and nothing answered OK may be lost."""
         self.lab, self.pairs, self.seed, self.strict = lab, pairs, seed, strict
         self.pace = pace  # factor for the pauses between the requests of each client
-        kinds = [*KINDS, RESTART] if restarts else KINDS
+        kinds = [*KINDS, *([RESTART] if restarts else []), *(BY_NAME if only else [])]
         self.kinds = [kind for kind, weight in kinds for _ in range(weight) if only is None or kind.__name__ in only]
         self.beside = [kind for kind in BESIDE if only is None or kind.__name__ in only]
         check(self.kinds, f"no kind of fault is called {only}: there are {', '.join(kind.__name__ for kind, _ in kinds)}")
@@ -239,15 +239,19 @@ class Run:
 # ---- the kinds of faults: generators that yield seconds to wait; all is healed after the last step ----
 
 
-def kill_primary(run, shard):
-    """kill -9 or an orderly end. It returns when the replica has taken over: empty, and must not lead."""
-    primary, replica = run.pairs[shard]
-    run.lab.kill(primary, run.random.choice((signal.SIGKILL, signal.SIGKILL, signal.SIGTERM)))
+def await_takeover(run, primary, replica):
     begun = time.monotonic()
     while run.taken_over(primary, replica) is not None:
         if time.monotonic() - begun > TAKEOVER_S:
             raise Unhealed(f"{replica} has not taken over from {primary} within {TAKEOVER_S} s")
         yield 0.1
+
+
+def kill_primary(run, shard):
+    """kill -9 or an orderly end. It returns when the replica has taken over: empty, and must not lead."""
+    primary, replica = run.pairs[shard]
+    run.lab.kill(primary, run.random.choice((signal.SIGKILL, signal.SIGKILL, signal.SIGTERM)))
+    yield from await_takeover(run, primary, replica)
     yield run.random.uniform(0, 2)
     run.lab.start(primary)
 
@@ -315,6 +319,16 @@ def cut_off(run, shard):
     alone = run.pairs[shard][run.random.randrange(2)]
     run.lab.network.cut(directions({alone}, run, run.random.choice(("in", "out", "both"))))
     yield run.random.choice((0.5, 2, 5, 8))
+
+
+def fork_history(run, shard):
+    """The primary is cut off until it is replaced. Its successor then writes more than it has."""
+    primary, replica = run.pairs[shard]
+    run.lab.network.cut(directions({primary}, run, "both"))
+    yield from await_takeover(run, primary, replica)
+    until = time.monotonic() + TAKEOVER_S
+    while offset(run, replica) <= offset(run, primary) and time.monotonic() < until:
+        yield 0.2
 
 
 def cut_group(run, shard):
@@ -393,5 +407,6 @@ def failover_takeover(run, shard):
 KINDS = [(kill_primary, 7), (kill_replica, 3), (pause_primary, 4), (pause_replica, 2), (cut_off, 4), (cut_group, 3), (cut_pair, 3),
          (failover, 4), (failover_force, 2), (failover_takeover, 1)]
 RESTART = (restart_primary, 10)  # only on request, so that the seeds of planted bugs keep their faults
-ALONE = (cut_group, cut_off, failover_takeover)
+BY_NAME = [(fork_history, 1)]  # only if it is named
+ALONE = (cut_group, cut_off, fork_history, failover_takeover)
 BESIDE = (kill_replica, pause_replica, failover, cut_pair)
