@@ -30,6 +30,7 @@ CLIENTS_LEFT = 4
 WRITERS = 2  # of each shard
 PROGRESS_S = 5
 AGAIN_S = 1.0  # the longest time until a second strike, and its longest duration
+WRONG_STREAM = re.compile("== CRITICAL ==|protocol error in the replication stream")
 
 
 class Unhealed(Exception):
@@ -196,7 +197,7 @@ class Run:
         for who in self.lab.everybody():
             self.until(lambda: self.clients_left(who), f"connections that were reset are gone from {who}", EQUAL_S)
             # A full sync repairs a replica that was sent a wrong stream, so only its log shows that.
-            check("== CRITICAL ==" not in self.lab.log(who), f"{who} could not apply its primary's stream")
+            check(not WRONG_STREAM.search(self.lab.log(who)), f"{who} could not apply its primary's stream")
         for i, pair in enumerate(pairs):
             keys = sorted({op.key for writer in self.writers if writer.shard == i for op in writer.operations})
             for who in pair:
