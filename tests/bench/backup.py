@@ -17,6 +17,7 @@ disk. Exit status: 1 if a key was lost, 2 if a target was missed.
 from __future__ import annotations
 
 import argparse
+import contextlib
 import os
 import re
 import shutil
@@ -118,8 +119,7 @@ def main() -> int:
     print_header(stock.find(VALKEY).server)
     print(f"\n{'MB':>6}{'keys':>10}{'pause, ms':>11}{'Valkey':>8}{'restore, s':>12}{'full sync':>11}{'at once':>9}{'memory, MB':>12}{'a shard':>9}")
     rows = []
-    with tempfile.TemporaryDirectory() as folder:
-        os.chdir(folder)
+    with tempfile.TemporaryDirectory() as folder, contextlib.chdir(folder):
         for megabytes in options.megabytes // 10, options.megabytes:
             valkey, _ = measure_pause(False, megabytes, options)
             pause, keys = measure_pause(True, megabytes, options)

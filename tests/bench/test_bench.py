@@ -129,7 +129,7 @@ def test_a_backup_is_measured_beside_valkey():
     done = subprocess.run([f"{ROOT}/scripts/bench", "backup", "--rounds", "1", "--megabytes", "20"],
                           env={**os.environ, "POLLIS_BUILD": BUILD}, capture_output=True, text=True, check=False)
     assert done.returncode in (0, 2), done.stdout + done.stderr
-    assert done.stdout.count("wanted: at most") == 5
+    assert done.stdout.count("wanted: at most") == 6
 
 
 @pytest.mark.long

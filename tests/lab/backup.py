@@ -155,6 +155,8 @@ class MockMembers:
         start = f"{self.ids[number]} {self.endpoints[number]}@1 ".encode()
         if command == "CLUSTER SHARDS":
             return self.shards
+        if command == "ACL LIST":
+            return self.encoded(["user default on nopass ~* &* +@all"])
         if command == "CLUSTER NODES":
             return self.encoded(self.nodes.replace(start, start + b"myself,", 1))
         info = f"run_id:{self.ids[number]}\r\nrole:{'master' if number < self.shard_count else 'slave'}\r\ncluster_enabled:1\r\n"
