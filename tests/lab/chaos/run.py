@@ -328,7 +328,8 @@ def fork_history(run, shard):
     run.lab.network.cut(directions({primary}, run, "both"))
     yield from await_takeover(run, primary, replica)
     until = time.monotonic() + TAKEOVER_S
-    while offset(run, replica) <= offset(run, primary) and time.monotonic() < until:
+    while offset(run, replica) <= offset(run, primary):
+        check(time.monotonic() < until, f"{replica} has not written more than {primary} within {TAKEOVER_S} s")
         yield 0.2
 
 
