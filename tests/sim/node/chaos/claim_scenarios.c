@@ -48,7 +48,7 @@ static int64_t
 count_keys(unsigned node)
 {
 	struct answer answer;
-	if (!run_ask(node, 10 * SECOND, &answer, "CLUSTER COUNTKEYSINSLOT %u", slots[0].number))
+	if (!run_ask(node, SECOND, &answer, "CLUSTER COUNTKEYSINSLOT %u", slots[0].number))
 		violate("the scenario fails: n%u does not count its keys", node);
 	return answer.number;
 }
