@@ -26,6 +26,8 @@ QUIET_S = 30  # until all that was under way has ended
 NODE_TIMEOUT_MS = 30000  # under ThreadSanitizer a turn may take seconds
 END_S = 90  # until the node has drained, saved and looked for leaks
 MEMORY_SPARE = 256 << 10  # histories of latencies, tables that have grown with the first load's keys
+WARM_ANSWERS = 20000  # by then each lcore has what it allocates at first use, 1.5 MB in all
+WARM_LOADS_MAX = 20
 FEED_KEPT = 256 << 10  # app/db/exec/feed.c: each lcore keeps a buffer for replicas of up to this size, or has just given a larger one back
 MBUFS_SPARE = 64  # frames that the kernel sends on its own
 WAITING = 8  # clients that wait for keys when the node ends
@@ -161,10 +163,17 @@ class Run:
         self.lab.start(1)
         check(keys <= set(self.node.keys("*")), "keys are missing after a start from the file")
 
+    def warm_up(self, seconds):
+        """A slow node needs several loads. Otherwise what it allocates later would look like a leak."""
+        for _ in range(WARM_LOADS_MAX):
+            self.load(seconds)
+            if self.answers >= WARM_ANSWERS:
+                return
+
     def round(self, seconds):
         if self.cluster:
             self.join_replica()
-        self.load(seconds / 4)
+        self.warm_up(seconds / 4)
         before = self.in_use()
         self.load(seconds / 2)
         if self.cluster:
