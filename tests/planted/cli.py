@@ -15,8 +15,8 @@ The tree is copied to a temporary directory and built, once for each such option
 must pass there. Then each core takes a copy and, for each bug, plants it, builds and runs only the
 named tests, and restores the files.
 A test that still passes has NOT FOUND the bug. With `case WORDS` the failing test must also print
-WORDS, so that it fails for the right reason. A bug that does not apply, or does not compile, is
-an error.
+WORDS, so that it fails for the right reason; `|` separates alternatives. A bug that does not apply,
+or does not compile, is an error.
 --live runs the tests live/... instead, which need root and /dev/net/tun, and about a minute each.
 --check only verifies that every bug still applies, which takes a second.
 --plant changes the source tree itself, to watch a test by hand. git checkout undoes that.
@@ -150,7 +150,7 @@ def hunt(tree: Tree, bug: Bug, live: bool = False) -> bool:
             passed, output = tree.test(test)
             if passed:
                 verdict = "NOT FOUND"
-            elif words is not None and words not in output:
+            elif words is not None and not any(text in output for text in words.split("|")):
                 verdict = f"NOT FOUND (failed, but not in \"{words}\"):\n{output[:500]}"
             else:
                 verdict = "found"
