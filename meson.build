@@ -1,9 +1,10 @@
 project('pollis', 'c',
-  version: '0.5.0',
+  version: '0.6.0',
   license: 'BSD-3-Clause',
   meson_version: '>=1.0.0',
   # gnu2x is meson 1.0's name for C23.
-  default_options: ['c_std=gnu2x', 'warning_level=2', 'buildtype=debugoptimized', 'b_ndebug=false'])
+  default_options: ['c_std=gnu2x', 'warning_level=2', 'buildtype=debugoptimized', 'b_ndebug=false',
+    'b_pie=true'])
 
 cc = meson.get_compiler('c')
 if not cc.version().version_compare(cc.get_id() == 'clang' ? '>=22' : '>=16')
@@ -14,6 +15,8 @@ debug_assertions = get_option('debug_assertions') or get_option('b_sanitize') !=
 add_project_arguments(cc.get_supported_arguments([
   '-Wconversion', '-Wno-sign-conversion', '-Wshadow', '-Wvla', '-Wstrict-prototypes', '-Wmissing-prototypes',
   '-Wcast-align', '-Wswitch-enum', '-Wno-missing-field-initializers', '-fno-strict-aliasing',
+  '-Wflex-array-member-not-at-end', '-Wduplicated-cond', '-Wduplicated-branches', '-Wlogical-op',
+  '-fzero-init-padding-bits=unions', # without it, gcc's {0} clears only a union's first member
   '-D_GNU_SOURCE',
 ]), language: 'c')
 if cc.get_id() == 'clang'
@@ -30,6 +33,18 @@ if cc.get_id() == 'gcc'
   add_project_arguments(cc.get_supported_arguments('-fno-tree-slp-vectorize', '-mno-stv'), language: 'c')
 endif
 add_project_arguments('-fno-plt', language: 'c') # one jump less in each memcpy()
+
+# The node parses raw frames, often as root, so every build is hardened. gcc's -fhardened would also
+# clear every automatic variable, and the request path has large ones.
+hardening = ['-fstack-protector-strong', '-fstack-clash-protection']
+hardening += {'x86_64': ['-fcf-protection=full'], 'aarch64': ['-mbranch-protection=standard']}.get(host_machine.cpu_family(), [])
+add_project_arguments(hardening, language: 'c')
+add_project_link_arguments(hardening, '-Wl,-z,relro,-z,now,-z,noexecstack', language: 'c')
+# FORTIFY needs an optimised build, and would hide libc's functions from a sanitizer.
+if get_option('optimization') != '0' and get_option('b_sanitize') == 'none'
+  add_project_arguments('-U_FORTIFY_SOURCE', '-D_FORTIFY_SOURCE=3', language: 'c')
+endif
+
 if get_option('march') != ''
   march = ['-march=' + get_option('march')]
 else

@@ -16,6 +16,7 @@
 #include <rte_malloc.h>
 #include <rte_pdump.h>
 
+#include "app/data/persist/start_files.h"
 #include "app/db/cmd/admin/debug_restart.h"
 #include "app/db/cmd/commands.h"
 #include "app/db/cmd/version.h"
@@ -252,9 +253,8 @@ enum inspect { INSPECT_OPEN, INSPECT_PRIVATE, INSPECT_FAILED };
 #define PROBE "pollis_inspect"
 
 static int
-refuse_probe(const struct rte_mp_msg *message, const void *peer)
+refuse_probe(const struct rte_mp_msg *, const void *)
 {
-	(void)message, (void)peer;
 	return -ENOTSUP;
 }
 
@@ -404,6 +404,9 @@ static int
 serve(struct config *config, struct service *service, const struct eal_lcores *lcores,
       struct ending *ending)
 {
+	char error[CONFIG_LOAD_ERROR_MAX];
+	if (!start_files_check(config, error, sizeof(error)))
+		return fail(error);
 	struct process *process = rte_zmalloc("process", sizeof(*process), RTE_CACHE_LINE_SIZE);
 	if (process == NULL)
 		return fail("out of memory for the node");
@@ -557,6 +560,16 @@ run(struct config *config, const struct config_files *files, struct launch *laun
 	return status;
 }
 
+/* For --check. A start looks at the same files when it needs them. */
+static bool
+check_files(const struct config *config, char *error, size_t size)
+{
+	static_assert(PROFILE_ERROR_MAX <= CONFIG_LOAD_ERROR_MAX);
+	return start_files_check(config, error, size) && listeners_check(config, error, size) &&
+	       (config_is_portless(config) ||
+		profile_check(config->profile_dir, config->profile, error));
+}
+
 int
 main(int argc, char **argv)
 {
@@ -578,7 +591,7 @@ main(int argc, char **argv)
 	}
 	if (argc > 1 && strcmp(argv[1], "--check") == 0)
 		return config_check_print(redis_commands().catalog, argc - 2, argv + 2,
-					  listeners_check);
+					  check_files);
 	/* Options are read first, so that a wrong one is reported before EAL's slow start. */
 	if (!launch_read(&launch, argc, argv) || !config_init(&config))
 		return fail(error);

@@ -2,6 +2,9 @@
 # The live tests are run by pytest.
 check = declare_dependency(dependencies: check,
   compile_args: '-include' + meson.current_source_dir() / 'unit/quick_check.h')
+# In the tests, cluster_dep includes the checker of a node's view.
+cluster_dep = declare_dependency(dependencies: cluster_dep,
+  link_with: static_library('view_check', 'unit/cluster/view_check.c', dependencies: cluster_dep, c_args: march))
 subdir('unit')
 subdir('pkt')
 subdir('history')

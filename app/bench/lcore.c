@@ -228,7 +228,7 @@ open_some(struct bench_lcore *b, uint64_t now_us)
 		if (o->tls)
 			b->conns[b->opened] = conn_secure(b->conns[b->opened], SPAN(""));
 		if (b->conns[b->opened] == NULL) {
-			load_lost(b->load, "out of memory or local ports for another connection");
+			load_fail(b->load, "out of memory or local ports for another connection");
 			return;
 		}
 		b->opened++;
@@ -256,10 +256,8 @@ append(struct conn *conn, const uint8_t *from, size_t len)
 }
 
 static void
-keep_pattern(void *owner, void *object)
+keep_pattern(void *, void *)
 {
-	(void)owner;
-	(void)object;
 }
 
 /* Sends a request that may not fit into the open chunk. A long value is sent by reference, from the
@@ -307,7 +305,7 @@ send_due(struct bench_lcore *b, uint64_t now)
 	uint32_t c, count;
 	while ((count = load_next(b->load, now, &c)) > 0)
 		if (!send_requests(b, c, count, now)) {
-			load_lost(b->load, "out of mbufs: increase EAL memory (-m), or lower "
+			load_fail(b->load, "out of mbufs: increase EAL memory (-m), or lower "
 					   "--connections or --pipeline");
 			return;
 		}
@@ -332,9 +330,9 @@ on_conn_events(struct bench_lcore *b, struct conn *conn, uint64_t now)
 		}
 	}
 	if (events & CONN_PEER_DONE)
-		load_lost(b->load, "the server closed a connection");
+		load_fail(b->load, "the server closed a connection");
 	if (events & CONN_END) {
-		load_lost(b->load, head->end & (TCP_EVENT_RESET | TCP_EVENT_REFUSED)
+		load_fail(b->load, head->end & (TCP_EVENT_RESET | TCP_EVENT_REFUSED)
 					   ? "the server reset or refused a connection: check that "
 					     "it listens on this port"
 					   : "a connection ended");

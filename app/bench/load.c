@@ -143,8 +143,8 @@ set_phase(struct load *load, enum load_phase phase)
 	load->phase = phase;
 }
 
-static void
-fail(struct load *load, const char *why)
+void
+load_fail(struct load *load, const char *why)
 {
 	if (load_over(load))
 		return;
@@ -236,11 +236,12 @@ load_tick(struct load *load, uint64_t now)
 	if (load->phase != LOAD_CONNECT && !load->sending && load->pending == 0)
 		next_phase(load, now);
 	else if (load->pending > 0 && now > load->replied_at + LOAD_STALL_SECONDS * load->hz)
-		fail(load, "no reply for 20 seconds");
+		load_fail(load, "no reply for 20 seconds");
 	else if (load->phase == LOAD_CONNECT &&
 		 now > load->replied_at + LOAD_CONNECT_SECONDS * load->hz)
-		fail(load, "not connected after 5 seconds: check the server's address, its network "
-			   "and its connection limit");
+		load_fail(load,
+			  "not connected after 5 seconds: check the server's address, its network "
+			  "and its connection limit");
 }
 
 void
@@ -255,12 +256,6 @@ load_connected(struct load *load, uint64_t now)
 	for (uint32_t i = 0; i < n; i++)
 		list_sender(load, i);
 	next_phase(load, now);
-}
-
-void
-load_lost(struct load *load, const char *why)
-{
-	fail(load, why);
 }
 
 /* ---- requests ---- */
@@ -364,7 +359,7 @@ load_render(struct load *load, uint32_t conn, uint64_t now, uint8_t *at, struct 
 	DASSERT(c->count < load->pending_max);
 	c->pending[(c->first + c->count++) & (load->pending_max - 1)] = p;
 	load->pending++;
-	size_t len = workload_request(&load->workload, (enum workload_op)p.op, p.key, at, gap);
+	size_t len = workload_request(&load->workload, p.op, p.key, at, gap);
 	if (!p.waits)
 		return len;
 	memcpy(at + len, WAIT_REQUEST, WAIT_LEN);
@@ -478,7 +473,7 @@ check_token(struct load *load, struct load_conn *c, const struct load_pending *p
 		on_error_piece(load, c, t);
 		return;
 	}
-	switch ((enum workload_op)p->op) {
+	switch (p->op) {
 	case WORKLOAD_GET:
 		if (t->kind == REPLY_BULK)
 			on_value_piece(load, c, p, t);
@@ -526,7 +521,7 @@ reply_done(struct load *load, uint32_t conn, const struct load_pending *p, uint6
 		histogram_add(&load->latency, now > p->at ? now - p->at : 0);
 	if (c->wrong) {
 		load->counters.wrong++;
-		fail(load, "a reply does not match its request");
+		load_fail(load, "a reply does not match its request");
 	}
 	c->wrong = false;
 	c->first++;
@@ -543,7 +538,7 @@ load_take(struct load *load, uint32_t conn, struct span bytes, uint64_t now)
 	enum reply_status status;
 	while ((status = reply_next(&c->reader, &reply_limits, &bytes, &token)) == REPLY_TOKEN) {
 		if (c->count == 0) {
-			fail(load, "received a reply without a request");
+			load_fail(load, "received a reply without a request");
 			return;
 		}
 		const struct load_pending *p = &c->pending[c->first & (load->pending_max - 1)];
@@ -557,7 +552,7 @@ load_take(struct load *load, uint32_t conn, struct span bytes, uint64_t now)
 		char text[LOAD_TEXT_MAX];
 		snprintf(text, sizeof(text), "the reply is not valid RESP: %s",
 			 reply_status_name(status));
-		fail(load, text);
+		load_fail(load, text);
 	}
 }
 

@@ -59,7 +59,7 @@ enum load_phase {
 struct load_pending {
 	uint64_t at; /* when the request was due */
 	uint32_t key;
-	uint8_t op; /* enum workload_op */
+	enum workload_op op;
 	bool waits; /* WAIT follows it */
 };
 
@@ -121,13 +121,13 @@ struct load {
 };
 
 /* Creates a run; hz is ticks per second. options must outlive it. Returns NULL without memory. */
-struct load *load_create(const struct bench_options *options, uint64_t hz);
+[[nodiscard]] struct load *load_create(const struct bench_options *options, uint64_t hz);
 void load_destroy(struct load *load);
 
 /* Reports that a connection was established. */
 void load_connected(struct load *load, uint64_t now);
-/* Reports that a connection has ended, which fails the run unless that is over. why is copied. */
-void load_lost(struct load *load, const char *why);
+/* Fails the run unless that is over, for example when a connection has ended. why is copied. */
+void load_fail(struct load *load, const char *why);
 /* Returns how many requests connection *conn must send now, or 0 if none may send. The caller must
  * send all of them, as they are not returned again. */
 uint32_t load_next(struct load *load, uint64_t now, uint32_t *conn);

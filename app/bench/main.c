@@ -10,7 +10,6 @@
 #include <rte_errno.h>
 #include <rte_ethdev.h>
 #include <rte_launch.h>
-#include <rte_lcore.h>
 #include <rte_log.h>
 #include <rte_malloc.h>
 

@@ -4,6 +4,7 @@
 
 #include <errno.h>
 #include <math.h>
+#include <stdcountof.h>
 #include <stddef.h>
 #include <stdio.h>
 #include <stdlib.h>
@@ -122,7 +123,7 @@ static const struct option options[] = {
 	{"--counters", AT(counters), 0, 0, FLAG, false},
 	{"--quiet", AT(quiet), 0, 0, FLAG, false},
 };
-#define OPTION_COUNT (sizeof(options) / sizeof(options[0]))
+#define OPTION_COUNT countof(options)
 
 /* Reads a number within the option's range; *end is set after it. */
 static bool
@@ -210,7 +211,7 @@ read_reply(struct bench_reply *reply, const char *text)
 	};
 	size_t len = strcspn(text, ":");
 	char *end = (char *)(uintptr_t)text + len;
-	for (size_t i = 0; i < sizeof(kinds) / sizeof(kinds[0]); i++) {
+	for (size_t i = 0; i < countof(kinds); i++) {
 		if (strlen(kinds[i].name) != len || memcmp(kinds[i].name, text, len) != 0)
 			continue;
 		*reply = (struct bench_reply){.checked = true, .kind = kinds[i].kind, .size = -1};

@@ -4,6 +4,7 @@
  */
 #include "app/bench/report.h"
 
+#include <stdcountof.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
@@ -19,7 +20,7 @@ static const struct {
 	{"p999", 0.999},
 	{"max", 1},
 };
-#define QUANTILE_COUNT (sizeof(quantiles) / sizeof(quantiles[0]))
+#define QUANTILE_COUNT countof(quantiles)
 
 static double
 seconds(const struct load *load)

@@ -60,7 +60,7 @@ lost(struct client *client, const char *what)
 {
 	char text[LOAD_TEXT_MAX];
 	snprintf(text, sizeof(text), "%s: %s", what, strerrordesc_np(errno));
-	load_lost(client->load, text);
+	load_fail(client->load, text);
 }
 
 static void
@@ -151,7 +151,7 @@ continue_handshake(struct client *client, struct socket_conn *conn)
 	if (result == 1)
 		load_connected(client->load, now_ns());
 	else if (SSL_get_error(conn->ssl, result) != SSL_ERROR_WANT_READ)
-		load_lost(client->load,
+		load_fail(client->load,
 			  "the TLS handshake failed: check the port and the certificates");
 }
 
@@ -160,7 +160,7 @@ begin_handshake(struct client *client, struct socket_conn *conn)
 {
 	conn->ssl = tls_context_begin(client->tls, TLS_CONNECTS);
 	if (conn->ssl == NULL || SSL_set_fd(conn->ssl, conn->fd) != 1) {
-		load_lost(client->load, "out of memory for TLS");
+		load_fail(client->load, "out of memory for TLS");
 		return;
 	}
 	SSL_set_mode(conn->ssl, SSL_MODE_ENABLE_PARTIAL_WRITE);
@@ -205,7 +205,7 @@ on_readable(struct client *client, uint32_t c)
 				  now_ns());
 	} while (n == INPUT_SIZE || (n > 0 && conn->ssl != NULL && SSL_has_pending(conn->ssl)));
 	if (n == 0)
-		load_lost(client->load, "the server closed a connection");
+		load_fail(client->load, "the server closed a connection");
 	else if (n < 0 && errno != EAGAIN)
 		lost(client, "recv");
 }

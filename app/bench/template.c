@@ -3,6 +3,7 @@
 #include "app/bench/template.h"
 
 #include <ctype.h>
+#include <stdcountof.h>
 #include <stdio.h>
 #include <string.h>
 
@@ -18,7 +19,7 @@ static const struct {
 	{"{number}", TEMPLATE_NUMBER},
 	{"{value}", TEMPLATE_VALUE},
 };
-#define PLACEHOLDER_COUNT (sizeof(placeholders) / sizeof(placeholders[0]))
+#define PLACEHOLDER_COUNT countof(placeholders)
 
 static bool
 add_part(struct template *t, enum template_part kind, uint32_t len)

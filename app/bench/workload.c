@@ -2,7 +2,6 @@
  * request. */
 #include "app/bench/workload.h"
 
-#include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
 

@@ -15,7 +15,7 @@
 #include "app/bench/template.h"
 #include "proto/base/span.h"
 
-enum workload_op {
+enum workload_op : uint8_t {
 	WORKLOAD_GET,
 	WORKLOAD_SET,
 	WORKLOAD_INFO,

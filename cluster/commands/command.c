@@ -5,7 +5,7 @@
  */
 #include "cluster/commands/command.h"
 
-#include <strings.h>
+#include <stdcountof.h>
 
 #include "cluster/core/persist.h"
 #include "cluster/core/step.h"
@@ -19,8 +19,7 @@
 bool
 request_is(const struct request *r, uint32_t at, const char *word)
 {
-	struct span text = r->argv[at];
-	return text.len == strlen(word) && strncasecmp((const char *)text.at, word, text.len) == 0;
+	return span_equal_nocase(r->argv[at], span_of(word));
 }
 
 uint32_t
@@ -191,7 +190,7 @@ dispatch(struct request *r)
 		command_debug(r);
 		return;
 	}
-	for (size_t i = 0; i < sizeof(commands) / sizeof(commands[0]); i++) {
+	for (size_t i = 0; i < countof(commands); i++) {
 		int64_t arity = commands[i].arity;
 		if (!request_is(r, 1, commands[i].name))
 			continue;

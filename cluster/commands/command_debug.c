@@ -1,6 +1,5 @@
 /* cluster/commands/command_debug.c - the DEBUG subcommands with which tests disturb the bus. */
 #include "cluster/commands/command.h"
-#include "cluster/core/emit.h"
 #include "cluster/membership/link.h"
 #include "proto/base/number.h"
 #include "proto/resp/writer.h"

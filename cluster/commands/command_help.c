@@ -1,4 +1,6 @@
 /* cluster/commands/command_help.c - CLUSTER HELP, in our own words. */
+#include <stdcountof.h>
+
 #include "cluster/commands/command.h"
 #include "proto/resp/writer.h"
 
@@ -78,7 +80,7 @@ static const char *const lines[] = {
 void
 command_help(struct request *r)
 {
-	const size_t count = sizeof(lines) / sizeof(lines[0]);
+	const size_t count = countof(lines);
 	resp_array(r->w, count);
 	for (size_t i = 0; i < count; i++) {
 		resp_raw(r->w, SPAN("+"));

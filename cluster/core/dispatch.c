@@ -15,7 +15,7 @@ on_ask(struct cluster *c, const struct received *m, struct effects *out)
 	consent_on_ask(c, m, out);
 }
 
-/* CHALLENGE and PROOF have no row, because the node's gate takes them before a link is up. */
+/* The messages that begin a link have no row, because the node's gate takes them. */
 static handler *const handlers[MODULE_TYPE_COUNT] = {
 	[MODULE_PORTS] = lcore_ports_on_message,
 	[MODULE_ASK] = on_ask,

@@ -9,7 +9,6 @@
 #include "cluster/membership/forget.h"
 #include "cluster/membership/gossip.h"
 #include "proto/base/assert.h"
-#include "proto/bus/codec.h"
 
 void
 emit_begin(struct effects *out)
@@ -100,9 +99,10 @@ fill_head(const struct cluster *c, struct bus_head *head, enum bus_type type,
 				  .current_epoch = state->current_epoch,
 				  .config_epoch = state->config_epoch,
 				  .offset = c->data_left ? 0 : own.offset,
-				  .history = own.history,
+				  .generation = own.generation,
 				  .term = state->term,
 				  .priority = me->priority,
+				  .is_unlisted = me->is_unlisted,
 				  .sender = me->id,
 				  .replica_of = state->replica_of,
 				  .slots = state->slots,
@@ -118,7 +118,7 @@ fill_head(const struct cluster *c, struct bus_head *head, enum bus_type type,
 	head->flags = (uint16_t)(flags | (replica ? NODE_REPLICA : NODE_PRIMARY));
 	memcpy(head->my_ip, c->config.ip, BUS_IP_LEN);
 	if (c->consent.on)
-		head->message_flags |= BUS_SYNC_REPLICATION | BUS_TERMS;
+		head->message_flags |= BUS_SYNC_REPLICATION;
 	if (c->acquire.revocable_end != 0)
 		head->message_flags |= BUS_REVOCABLE;
 	if (c->acquire.request.kind == ACQUIRE_PREPARED && !acquire_is_over(c->acquire.state))
@@ -245,6 +245,8 @@ ping_family(struct cluster *c, struct effects *out, enum bus_type type, uint32_t
 	if (msg == NULL)
 		return false;
 	msg->ping.gossip_count = add_gossip(c, out, node, brief);
+	if (node != NODE_NONE && credential_signs(&c->nodes[node].credential))
+		msg->ping.extensions |= BUS_EXT_KEYS;
 	send_to(c, out, link, msg, 0);
 	return true;
 }
@@ -455,13 +457,22 @@ new_module(struct cluster *c, struct effects *out, const struct module_msg *body
 	return msg;
 }
 
+/* A published message of any size may lie in the outbound link, or unread at its other end. The
+ * peer's link carries none of ours, so the detector then uses that (RULES.md "Beats"). */
+static bus_link
+link_for(const struct node *n, const struct module_msg *body)
+{
+	return n->gets_messages && n->in != 0 && dispatch_is_of_detector(body->type) ? n->in
+										     : n->out;
+}
+
 bool
 emit_module(struct cluster *c, struct effects *out, uint32_t node, const struct module_msg *body)
 {
 	const struct node *n = &c->nodes[node];
 	const struct bus_msg *msg = reachable(n) ? new_module(c, out, body) : NULL;
 	if (msg != NULL)
-		send_to(c, out, n->out, msg, 0);
+		send_to(c, out, link_for(n, body), msg, 0);
 	return msg != NULL;
 }
 
@@ -481,8 +492,9 @@ emit_module_to_voters(struct cluster *c, struct effects *out, const struct modul
 	const struct bus_msg *msg = new_module(c, out, body);
 	for (uint32_t i = 1; msg != NULL && i < c->high; i++) {
 		const struct node *n = &c->nodes[i];
-		if (reachable(n) && node_votes(n) && n->quick_election && i != c->nodes[0].primary)
-			send_to(c, out, n->out, msg, 0);
+		if (reachable(n) && node_votes(n) && n->kind == PEER_QUICK &&
+		    i != c->nodes[0].primary)
+			send_to(c, out, link_for(n, body), msg, 0);
 	}
 	return msg != NULL;
 }
@@ -512,7 +524,7 @@ publish_to(struct cluster *c, struct effects *out, enum bus_type type, bool ligh
 {
 	struct bus_msg *msg = NULL;
 	for (uint32_t i = 1; i < c->high; i++) {
-		const struct node *n = &c->nodes[i];
+		struct node *n = &c->nodes[i];
 		bool meant =
 			type == BUS_PUBLISH || view_is_sibling(c, n) || i == c->nodes[0].primary;
 		if (!takes_messages(n) || !meant || takes_light(n) != light)
@@ -523,6 +535,7 @@ publish_to(struct cluster *c, struct effects *out, enum bus_type type, bool ligh
 			return;
 		msg->head.light = light;
 		msg->publish = *publish;
+		n->gets_messages = true;
 		send_to(c, out, n->out, msg, 0);
 	}
 }

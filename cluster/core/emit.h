@@ -35,9 +35,8 @@ struct emit_batch { /* messages that many links share within one step; it begins
 
 /* Discards the result for a message whose loss a repetition or a timeout makes up for. */
 static inline void
-emit_may_be_lost(bool sent)
+emit_may_be_lost(bool)
 {
-	(void)sent;
 }
 
 /* Empties out. */

@@ -1,24 +1,22 @@
 /* cluster/core/names.c - the words of the counters, the scenario texts and the log: an enum value
  * without its prefix, in small letters. Where redis-server has a line of its own for a decision,
  * the log has that instead (app/node/cluster/cluster_log.c). */
+#include <stdcountof.h>
+
 #include "cluster/commands/request_refusal.h"
 #include "cluster/core/step.h"
 #include "cluster/detection/detector.h"
-#include "cluster/detection/failure.h"
 #include "cluster/detection/health.h"
 #include "cluster/effect.h"
 #include "cluster/election/ballot.h"
 #include "cluster/election/election.h"
 #include "cluster/election/manual.h"
-#include "cluster/membership/migrate.h"
-#include "cluster/slots/slots.h"
 #include "cluster/sync/arbiter.h"
 #include "cluster/sync/consent.h"
 #include "proto/base/assert.h"
 
 #define NAME_OF(table, value)                                                                      \
-	(ASSERT((size_t)(value) < sizeof(table) / sizeof((table)[0]) && (table)[value] != NULL),   \
-	 (table)[value])
+	(ASSERT((size_t)(value) < countof(table) && (table)[value] != NULL), (table)[value])
 
 static const char *const trace_names[TRACE_COUNT] = {
 	[TRACE_NODE_ADDED] = "node_added",

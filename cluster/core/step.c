@@ -57,9 +57,9 @@ follow_config(struct cluster *c)
 	follow_text(c, me->hostname, config->hostname, BUS_NAME_MAX);
 	follow_text(c, me->nodename, config->nodename, BUS_NAME_MAX);
 	zones_follow_config(c);
-	if (me->quick_election != config->quick_election)
+	if (c->was_quick != config->quick_election)
 		c->broadcast = PONG_TO_ALL; /* peers go by the flag in our last frame */
-	me->quick_election = config->quick_election;
+	c->was_quick = config->quick_election;
 	bool spare = c->consent.on && node_is_replica(me) && !consent_is_member(c);
 	bool abstains = config->replica_no_failover || spare;
 	if (abstains != node_has(me, NODE_NOFAILOVER))
@@ -232,8 +232,9 @@ take_head(struct cluster *c, uint32_t sender, const struct cluster_event *event,
 	n->data_received_ms = c->now_ms;
 	c->version +=
 		(n->offset == 0) != (head->offset == 0); /* SLOTS hides replicas without data */
-	n->history = head->history;
+	n->generation = head->generation;
 	n->priority = head->priority;
+	n->is_unlisted = head->is_unlisted;
 	n->offset = head->offset;
 	n->offset_ms = c->now_ms;
 	/* A sibling's offset may make us the best replica (election.h "No delay for the best"). */
@@ -242,8 +243,10 @@ take_head(struct cluster *c, uint32_t sender, const struct cluster_event *event,
 	n->data_too_old = (head->message_flags & BUS_DATA_TOO_OLD) != 0;
 	n->loading = (head->message_flags & BUS_LOADING) != 0;
 	n->sync_replication = (head->message_flags & BUS_SYNC_REPLICATION) != 0;
-	n->quick_election = (head->message_flags & BUS_QUICK_ELECTION) != 0;
-	n->two_phases = (head->message_flags & BUS_TWO_PHASES) != 0;
+	n->kind = head->generation != 0 ? PEER_PLAIN
+					: PEER_STOCK;    /* stock nodes leave that field 0 */
+	if ((head->message_flags & BUS_TWO_PHASES) != 0) /* always sent with BUS_QUICK_ELECTION */
+		n->kind = PEER_QUICK;
 	n->stands = (head->message_flags & BUS_STANDS) != 0;
 	n->ping_pending |= n->stands && n->primary == 0; /* we wait for its end */
 	n->lost_primary = (head->flags & NODE_PRIMARY_FAIL) != 0;
@@ -584,10 +587,13 @@ cluster_step(struct cluster *c, const struct cluster_event *event,
 		quick_on_notice(c, event->notice);
 		break;
 	case CLUSTER_KEY:
-		credential_on_key(c, (uint32_t)event->number, event->key);
+		credential_set(c, (uint32_t)event->number, event->credential);
 		break;
 	case CLUSTER_WRONG_ID:
 		on_wrong_id(c, view_by_link(c, event->link), (uint32_t)event->number, out);
+		break;
+	case CLUSTER_MOVED:
+		handshake_follow_name(c, (uint32_t)event->number, event->ip, event->port, out);
 		break;
 	case CLUSTER_STOP:
 		detector_on_stop(c, out);

@@ -446,7 +446,7 @@ cluster_format(void *mem, uint32_t nodes_max, const struct cluster_config *confi
 	uint32_t me = view_add(c, &id, NODE_MYSELF | NODE_PRIMARY);
 	ASSERT(me == 0);
 	c->data_shard = c->nodes[me].shard_id = view_random_id(c);
-	c->nodes[me].quick_election = config->quick_election;
+	c->was_quick = config->quick_election;
 	consent_start_afresh(c);
 	persist_want(c);
 	persist_loaded(c);

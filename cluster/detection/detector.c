@@ -13,7 +13,7 @@
 #include "cluster/detection/sync_silence.h"
 #include "proto/base/elapsed.h"
 
-#define TERMS_OF_A_NODE (UINT64_C(1) << 32) /* each process counts up from a random number */
+#define SERIES_OF_A_NODE (UINT64_C(1) << 32) /* each process counts up from a random number */
 
 static uint64_t
 silence_ms(uint64_t timeout_ms)
@@ -53,7 +53,7 @@ tell(struct cluster *c, uint32_t node, enum module_type type, const struct beat 
 static bool
 could_confirm(const struct node *n)
 {
-	return n->in_use && node_votes(n) && (n->quick_election || n->offset_ms == 0);
+	return n->in_use && node_votes(n) && (n->kind == PEER_QUICK || n->offset_ms == 0);
 }
 
 /* ---- the primary (RULES.md "Beats" and "Hold and disregard") ---- */
@@ -84,20 +84,20 @@ timeout_of(const struct cluster *c, const struct replica_watch *w)
 }
 
 static void
-set_term(struct replica_watch *w, uint64_t term)
+set_series(struct replica_watch *w, uint64_t series)
 {
-	w->echoed.term = term;
+	w->echoed.series = series;
 	w->asked_ms = 0;
 	w->agreed = (struct voter_set){0};
 }
 
 static uint64_t
-new_term(struct cluster *c)
+new_series(struct cluster *c)
 {
 	struct detector *d = &c->detector;
-	if (d->last_term == 0)
-		d->last_term = prng_next(&c->prng) >> 1;
-	return ++d->last_term;
+	if (d->last_series == 0)
+		d->last_series = prng_next(&c->prng) >> 1;
+	return ++d->last_series;
 }
 
 /* Only a voter that we hear is asked. An agreement that never reached us would keep the replica
@@ -110,9 +110,9 @@ ask_to_disregard(struct cluster *c, uint32_t voter, const struct beat *echo, str
 		if (w->replica == 0 || w->asked_ms == 0 || echo->sent_ms <= w->echoed.sent_ms ||
 		    voter_set_has(&w->agreed, voter))
 			continue;
-		struct module_msg question = {MODULE_DISREGARD,
-					      .beat = {w->echoed.term, c->now_ms, timeout_of(c, w)},
-					      .replica = c->nodes[w->replica].id};
+		struct module_msg question = {
+			MODULE_DISREGARD, .beat = {w->echoed.series, c->now_ms, timeout_of(c, w)},
+			.replica = c->nodes[w->replica].id};
 		emit_may_be_lost(emit_module(c, out, voter, &question));
 	}
 }
@@ -130,8 +130,8 @@ on_echo(struct cluster *c, uint32_t sender, const struct beat *echo, struct effe
 	w->echoed.sent_ms = echo->sent_ms;
 	w->echoed.timeout_ms = echo->timeout_ms;
 	bool is_prompt = c->now_ms - echo->sent_ms < silence_ms(timeout_of(c, w));
-	if (is_prompt && (w->echoed.term == 0 || w->asked_ms != 0))
-		set_term(w, new_term(c));
+	if (is_prompt && (w->echoed.series == 0 || w->asked_ms != 0))
+		set_series(w, new_series(c));
 }
 
 static enum detector_refusal
@@ -139,22 +139,22 @@ on_agree(struct cluster *c, uint32_t voter, uint32_t replica, const struct beat 
 	 struct effects *out)
 {
 	struct replica_watch *w = watch_of(c, replica);
-	if (w == NULL || w->asked_ms == 0 || w->echoed.term != answer->term)
+	if (w == NULL || w->asked_ms == 0 || w->echoed.series != answer->series)
 		return DETECTOR_STALE;
 	if (!voter_set_has(&w->agreed, voter))
 		voter_set_add(&w->agreed, voter);
 	if (!could_be_replaced(c, &w->agreed)) {
-		set_term(w, 0);
+		set_series(w, 0);
 		emit_trace(c, out, TRACE_DISREGARDED, replica, c->now_ms - w->echoed.sent_ms);
 	}
 	return DETECTOR_TAKEN;
 }
 
-/* A beat of a term says that we hear the replica, so a deaf primary falls silent. */
+/* A beat of a series says that we hear the replica, so a deaf primary falls silent. */
 static bool
 withholds_beat(const struct cluster *c, const struct replica_watch *w)
 {
-	bool is_deaf = w->echoed.term != 0 && c->nodes[w->replica].data_received_ms < w->beat_ms;
+	bool is_deaf = w->echoed.series != 0 && c->nodes[w->replica].data_received_ms < w->beat_ms;
 	return w->unanswered >= DETECTOR_UNANSWERED_MAX &&
 	       (is_deaf || c->now_ms < w->beat_ms + DETECTOR_RETRY_MS);
 }
@@ -170,9 +170,9 @@ send_beat(struct cluster *c, uint32_t replica, struct effects *out)
 		*w = (struct replica_watch){.replica = replica, .offsets = {c->facts->offset}};
 	if (w == NULL || !n->pong_on_out || withholds_beat(c, w))
 		return;
-	struct beat beat = {w->echoed.term, c->now_ms, c->config.shard_timeout_ms};
+	struct beat beat = {w->echoed.series, c->now_ms, c->config.shard_timeout_ms};
 	uint64_t offset = w->offsets[2];
-	if (w->unanswered == 0 || beat.term == 0) {
+	if (w->unanswered == 0 || beat.series == 0) {
 		w->offsets[2] = w->offsets[1];
 		w->offsets[1] = w->offsets[0];
 		offset = w->offsets[0] = c->facts->offset;
@@ -191,7 +191,8 @@ send_beats(struct cluster *c, struct effects *out)
 		return;
 	}
 	for (uint32_t i = 1; i < c->high; i++)
-		if (c->nodes[i].in_use && c->nodes[i].primary == 0 && c->nodes[i].quick_election)
+		if (c->nodes[i].in_use && c->nodes[i].primary == 0 &&
+		    c->nodes[i].kind == PEER_QUICK)
 			send_beat(c, i, out);
 }
 
@@ -203,7 +204,7 @@ detector_on_stop(struct cluster *c, struct effects *out)
 	bool keeps_role = !c->config.restart_handover && !c->consent.on;
 	d->beat_at_ms = UINT64_MAX;
 	for (struct replica_watch *w = d->watches; w < d->watches + DETECTOR_REPLICAS_MAX; w++) {
-		struct beat beat = {keeps_role ? 0 : w->echoed.term, c->now_ms,
+		struct beat beat = {keeps_role ? 0 : w->echoed.series, c->now_ms,
 				    c->config.shard_timeout_ms};
 		for (unsigned i = 0; i < 2 && w->replica != 0 && beat.timeout_ms != 0; i++)
 			emit_may_be_lost(emit_beat(c, out, w->replica, &beat, c->facts->offset));
@@ -247,9 +248,26 @@ run_primary(struct cluster *c, struct effects *out)
 	for (struct replica_watch *w = d->watches; w < d->watches + DETECTOR_REPLICAS_MAX; w++) {
 		if (!is_on || c->nodes[w->replica].primary != 0)
 			w->replica = 0;
-		if (w->replica != 0 && w->echoed.term != 0 && !c->consent.on)
+		if (w->replica != 0 && w->echoed.series != 0 && !c->consent.on)
 			limit_acknowledgements(c, w, out);
 	}
+}
+
+/* A replica that gets no beats cannot replace us for a short silence, so it counts as heard. */
+uint64_t
+detector_set_heard_ms(const struct cluster *c)
+{
+	const struct sync_set *set = &c->live.saved_roster.set;
+	uint64_t heard_ms[SYNC_SET_MAX] = {};
+	for (uint32_t i = 0; c->consent.leads && i < set->count; i++) {
+		uint32_t node = view_find(c, &set->ids[i]);
+		if (node == NODE_NONE || c->nodes[node].primary != 0)
+			continue;
+		bool gets_beats = c->config.quick_election && c->nodes[node].kind == PEER_QUICK;
+		heard_ms[i] = gets_beats ? c->nodes[node].echoed_ms : c->now_ms;
+	}
+	return c->config.sync_needs_both ? sooner(heard_ms[0], heard_ms[1])
+					 : greater(heard_ms[0], heard_ms[1]);
 }
 
 /* ---- the replica (RULES.md "Confirmed silence") ---- */
@@ -257,18 +275,18 @@ run_primary(struct cluster *c, struct effects *out)
 void
 detector_disarm(struct cluster *c)
 {
-	c->detector.suspicion.term = c->detector.suspicion.first.asked_ms = 0;
+	c->detector.suspicion.series = c->detector.suspicion.first.asked_ms = 0;
 }
 
-/* A primary's last beat can come after the end of its stream. Within a term, its offset still tells
- * what we lack. With sync-replication, a member that loses its link keeps every write that it has
- * acknowledged, and consent finds out whether that is enough. */
+/* A primary's last beat can come after the end of its stream. Within a series, its offset still
+ * tells what we lack. With sync-replication, a member that loses its link keeps every write that it
+ * has acknowledged, and consent finds out whether that is enough. */
 static bool
-may_suspect(const struct cluster *c, uint64_t term)
+may_suspect(const struct cluster *c, uint64_t series)
 {
 	bool needs_no_link =
 		c->consent.on ? consent_is_member(c) && sync_silence_confirmer(c) != NODE_NONE
-			      : term == c->detector.suspicion.term;
+			      : series == c->detector.suspicion.series;
 	return c->config.quick_election && (c->facts->primary_link_up || needs_no_link);
 }
 
@@ -278,17 +296,17 @@ arm(struct cluster *c, const struct beat *beat, uint64_t offset)
 {
 	struct detector *d = &c->detector;
 	struct suspicion *s = &d->suspicion;
-	if (s->term != 0 && c->now_ms - s->heard_ms > d->longest_gap_ms)
+	if (s->series != 0 && c->now_ms - s->heard_ms > d->longest_gap_ms)
 		d->longest_gap_ms = c->now_ms - s->heard_ms;
-	s->offsets[1] = s->term != 0 && s->offsets[0] < offset ? s->offsets[0] : offset;
+	s->offsets[1] = s->series != 0 && s->offsets[0] < offset ? s->offsets[0] : offset;
 	s->offsets[0] = offset;
-	s->term = may_suspect(c, beat->term) ? beat->term : 0;
+	s->series = may_suspect(c, beat->series) ? beat->series : 0;
 	s->timeout_ms = beat->timeout_ms;
 	s->heard_ms = c->now_ms;
 	s->first.asked_ms = 0;
 }
 
-/* An ECHO of a term tells the primary that we have not replaced it, and no longer try to. */
+/* An ECHO of a series tells the primary that we have not replaced it, and no longer try to. */
 static enum detector_refusal
 on_beat(struct cluster *c, uint32_t sender, const struct beat *beat, uint64_t offset,
 	struct effects *out)
@@ -296,7 +314,7 @@ on_beat(struct cluster *c, uint32_t sender, const struct beat *beat, uint64_t of
 	if (sender == c->nodes[0].primary) {
 		arm(c, beat, offset);
 		quick_on_beat(c, out);
-	} else if (beat->term != 0) {
+	} else if (beat->series != 0) {
 		return DETECTOR_OTHER_SHARD;
 	}
 	emit_may_be_lost(tell(c, sender, MODULE_ECHO, beat, out));
@@ -308,9 +326,9 @@ static struct question *
 question_of(struct cluster *c, const struct beat *answer)
 {
 	struct suspicion *s = &c->detector.suspicion;
-	uint64_t since_ms = answer->term == 0 ? c->quick.crashed_ms : s->heard_ms;
+	uint64_t since_ms = answer->series == 0 ? c->quick.crashed_ms : s->heard_ms;
 	if (c->nodes[0].primary == NODE_NONE || since_ms == 0 || answer->sent_ms <= since_ms ||
-	    (answer->term != 0 && answer->term != s->term))
+	    (answer->series != 0 && answer->series != s->series))
 		return NULL;
 	if (answer->sent_ms == s->renewal.asked_ms)
 		return c->now_ms <= answer->sent_ms + DETECTOR_RENEW_MS ? &s->renewal : NULL;
@@ -329,7 +347,7 @@ on_confirm(struct cluster *c, uint32_t voter, const struct beat *answer, struct 
 	if (q == NULL || voter_set_has(&q->confirmed, voter) ||
 	    q->confirmed.count >= view_quorum(c))
 		return DETECTOR_STALE;
-	bool is_silence = answer->term != 0;
+	bool is_silence = answer->series != 0;
 	bool is_enough = is_silence && voter == sync_silence_confirmer(c);
 	if (!is_enough && !node_votes(&c->nodes[voter]))
 		return DETECTOR_NOT_A_VOTER;
@@ -347,7 +365,7 @@ on_confirm(struct cluster *c, uint32_t voter, const struct beat *answer, struct 
 [[nodiscard]] static bool
 ask(struct cluster *c, const struct module_msg *question, struct effects *out)
 {
-	uint32_t node = c->detector.suspicion.term != 0 ? sync_silence_confirmer(c) : NODE_NONE;
+	uint32_t node = c->detector.suspicion.series != 0 ? sync_silence_confirmer(c) : NODE_NONE;
 	if (!emit_module_to_voters(c, out, question))
 		return false;
 	if (node != NODE_NONE && !node_votes(&c->nodes[node]))
@@ -380,7 +398,8 @@ suspect(struct cluster *c, struct effects *out)
 	uint64_t at_ms =
 		s->heard_ms + silence_ms(s->timeout_ms) + failure_stalled_ms(c, s->heard_ms);
 	bool is_old = c->now_ms >= s->heard_ms + QUICK_WINDOW_MS;
-	struct module_msg question = {MODULE_SUSPECT, .beat = {s->term, c->now_ms, s->timeout_ms}};
+	struct module_msg question = {MODULE_SUSPECT,
+				      .beat = {s->series, c->now_ms, s->timeout_ms}};
 	if (is_old && (primary->acked_ms > at_ms || node_has(primary, NODE_PFAIL | NODE_FAIL))) {
 		detector_disarm(c);
 	} else if (c->now_ms >= at_ms && (is_old || s->first.asked_ms != 0)) {
@@ -398,7 +417,7 @@ run_replica(struct cluster *c, struct effects *out)
 {
 	if (c->nodes[0].primary == NODE_NONE)
 		detector_disarm(c);
-	else if (c->detector.suspicion.term != 0)
+	else if (c->detector.suspicion.series != 0)
 		suspect(c, out);
 	else if (c->quick.crashed_ms != 0)
 		renew(c, &(struct beat){0, c->now_ms, DETECTOR_CRASH_TIMEOUT_MS},
@@ -417,10 +436,10 @@ judge_voter(const struct cluster *c)
 }
 
 static bool
-has_answered_since(const struct node *primary, uint64_t term, uint64_t since_ms)
+has_answered_since(const struct node *primary, uint64_t series, uint64_t since_ms)
 {
 	uint64_t heard_ms = greater(primary->echoed_ms,
-				    term != 0 ? primary->acked_ms : primary->data_received_ms);
+				    series != 0 ? primary->acked_ms : primary->data_received_ms);
 	return heard_ms > since_ms + DETECTOR_OLD_FRAMES_MS;
 }
 
@@ -428,12 +447,12 @@ has_answered_since(const struct node *primary, uint64_t term, uint64_t since_ms)
  * be that of a new process. The question's delay makes since_ms too late, by at most the time for
  * which the replica takes answers. */
 static enum detector_refusal
-judge_past(const struct cluster *c, const struct node *primary, uint64_t term, uint64_t since_ms)
+judge_past(const struct cluster *c, const struct node *primary, uint64_t series, uint64_t since_ms)
 {
 	if (c->health.started_ms + DETECTOR_RENEW_MS >= since_ms ||
 	    c->detector.no_voter_ms >= since_ms)
 		return DETECTOR_RESTARTING;
-	if (has_answered_since(primary, term, since_ms))
+	if (has_answered_since(primary, series, since_ms))
 		return DETECTOR_PRIMARY_ALIVE;
 	return primary->linked_ms + DETECTOR_RENEW_MS >= since_ms ? DETECTOR_PRIMARY_ALIVE
 								  : DETECTOR_TAKEN;
@@ -442,22 +461,22 @@ judge_past(const struct cluster *c, const struct node *primary, uint64_t term, u
 /* A node without a vote answers as the other member or the arbiter of a synchronous shard. No write
  * depends on that answer, so the node need not have witnessed the whole silence. */
 static enum detector_refusal
-judge_suspicion(const struct cluster *c, const struct node *replica, uint64_t term,
+judge_suspicion(const struct cluster *c, const struct node *replica, uint64_t series,
 		uint64_t since_ms)
 {
-	uint64_t disregarded = replica->testimony.disregarded_term;
+	uint64_t disregarded = replica->testimony.disregarded_series;
 	if (replica->primary == NODE_NONE || replica->primary == 0)
 		return DETECTOR_OTHER_SHARD;
-	if (term != 0 && disregarded != 0 && disregarded - term < TERMS_OF_A_NODE)
+	if (series != 0 && disregarded != 0 && disregarded - series < SERIES_OF_A_NODE)
 		return DETECTOR_DISREGARDED;
 	const struct node *primary = &c->nodes[replica->primary];
 	if (!node_votes(&c->nodes[0]) && replica->sync_replication && c->config.quick_election)
-		return since_ms != 0 && has_answered_since(primary, term, since_ms)
+		return since_ms != 0 && has_answered_since(primary, series, since_ms)
 			       ? DETECTOR_PRIMARY_ALIVE
 			       : DETECTOR_TAKEN;
 	if (since_ms == 0 || judge_voter(c) != DETECTOR_TAKEN)
 		return judge_voter(c);
-	return judge_past(c, primary, term, since_ms);
+	return judge_past(c, primary, series, since_ms);
 }
 
 /* A primary to which we have no link is silent without a probe. Our own stalls can make a probe
@@ -472,7 +491,7 @@ on_suspect(struct cluster *c, const struct received *m, struct effects *out)
 		since_ms = greater(elapsed(m->body.age_ms, c->now_ms), 1);
 	if (replica->primary != view_find(c, &m->head->replica_of))
 		return DETECTOR_OTHER_SHARD;
-	enum detector_refusal refusal = judge_suspicion(c, replica, question->term, since_ms);
+	enum detector_refusal refusal = judge_suspicion(c, replica, question->series, since_ms);
 	if (refusal != DETECTOR_TAKEN)
 		return refusal;
 	replica->testimony.question = *question;
@@ -491,7 +510,8 @@ static enum detector_refusal
 judge_probe(const struct cluster *c, const struct node *replica)
 {
 	const struct testimony *t = &replica->testimony;
-	enum detector_refusal refusal = judge_suspicion(c, replica, t->question.term, t->since_ms);
+	enum detector_refusal refusal =
+		judge_suspicion(c, replica, t->question.series, t->since_ms);
 	if (refusal != DETECTOR_TAKEN)
 		return refusal;
 	const struct node *primary = &c->nodes[replica->primary];
@@ -559,8 +579,8 @@ on_disregard(struct cluster *c, uint32_t sender, uint32_t replica, const struct 
 		return DETECTOR_OTHER_SHARD;
 	if (t->confirmed_ms != 0 && c->now_ms - t->confirmed_ms < DETECTOR_MEMORY_MS)
 		return DETECTOR_CONFIRMED;
-	if (t->disregarded_term - question->term >= TERMS_OF_A_NODE)
-		t->disregarded_term = question->term;
+	if (t->disregarded_series - question->series >= SERIES_OF_A_NODE)
+		t->disregarded_series = question->series;
 	struct module_msg answer = {MODULE_AGREE, .beat = *question,
 				    .replica = c->nodes[replica].id};
 	emit_may_be_lost(emit_module(c, out, sender, &answer));

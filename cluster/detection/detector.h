@@ -13,8 +13,8 @@
  * With sync-replication the other member or the arbiter is asked too, and acts as a voter does. Its
  * CONFIRM alone is enough (sync_silence.h).
  *
- * A replica may suspect only in a *term*, which the beats name. A voter that has agreed to
- * disregard a term confirms no suspicion of it or of an earlier one. The control lcore sends and
+ * A replica may suspect only in a *series*, which the beats name. A voter that has agreed to
+ * disregard a series confirms no suspicion of it or of an earlier one. The control lcore sends and
  * answers all of this, even while the node cannot serve, so these frames are no sign of life.
  */
 #pragma once
@@ -63,9 +63,9 @@ struct replica_watch {       /* a primary's, of one replica */
 	uint32_t unanswered; /* beats since the last echo */
 	uint64_t beat_ms;    /* when we sent the last one */
 	uint64_t offsets[3]; /* ours, at the last beats that have followed an echo; latest first */
-	/* The term, or 0 while the replica is disregarded; the beat that was echoed last. */
+	/* The series, or 0 while the replica is disregarded; the beat that was echoed last. */
 	struct beat echoed;
-	uint64_t asked_ms; /* when we last asked to disregard this term; 0: never */
+	uint64_t asked_ms; /* when we last asked to disregard this series; 0: never */
 	struct voter_set agreed;
 };
 
@@ -74,8 +74,8 @@ struct question {          /* a replica's, to the voters */
 	struct voter_set confirmed;
 };
 
-struct suspicion {     /* a replica's, of its primary */
-	uint64_t term; /* 0: it is disarmed */
+struct suspicion {       /* a replica's, of its primary */
+	uint64_t series; /* 0: it is disarmed */
 	uint64_t timeout_ms, heard_ms;
 	uint64_t offsets[2];            /* the primary's, at the last beat and the one before */
 	struct question first, renewal; /* SUSPECT, and the last RENEW */
@@ -86,13 +86,13 @@ struct testimony {            /* a voter's, about one replica; part of struct no
 	uint64_t probed_ms;   /* 0: none is */
 	uint64_t since_ms; /* when the silence began, by our clock; 0: the question is a SUSPECT */
 	uint64_t confirmed_ms;
-	uint64_t disregarded_term;
+	uint64_t disregarded_series;
 };
 
 struct detector {
 	struct replica_watch watches[DETECTOR_REPLICAS_MAX];
 	struct suspicion suspicion;
-	uint64_t last_term, beat_at_ms;
+	uint64_t last_series, beat_at_ms;
 	uint64_t probe_at_ms; /* when the first probe ends; 0: none is under way */
 	uint64_t next_at_ms;
 	uint64_t no_voter_ms; /* when we last had no vote */
@@ -104,7 +104,7 @@ struct detector {
 
 const char *detector_refusal_name(enum detector_refusal refusal);
 
-/* Handles all messages of this file. A RENEW has term 0 after a crash. */
+/* Handles all messages of this file. A RENEW has series 0 after a crash. */
 void detector_on_message(struct cluster *c, const struct received *m, struct effects *out);
 /* This replica suspects nothing until the next beat. */
 void detector_disarm(struct cluster *c);
@@ -112,6 +112,9 @@ void detector_disarm(struct cluster *c);
 void detector_on_new_link(struct cluster *c, uint32_t node);
 /* Handles CLUSTER_STOP: a primary sends its last beats (RULES.md "Last beats"). */
 void detector_on_stop(struct cluster *c, struct effects *out);
+/* Returns when this primary last heard as many replicas of its synchronous set as a commit needs.
+ * Returns 0 if it does not lead, or has too few. */
+uint64_t detector_set_heard_ms(const struct cluster *c);
 /* Drops what is known of a node that leaves the view. */
 void detector_forget(struct cluster *c, uint32_t node);
 /* Does what is due, and sets next_at_ms and acknowledges_until_ms. */

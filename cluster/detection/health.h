@@ -27,7 +27,7 @@ struct node;
 #define HEALTH_REJOIN_MS_MAX 5000
 #define HEALTH_HOLD_PARTS    8 /* replies are held for the last of so many parts of T */
 
-enum health_reason {
+enum health_reason : uint8_t {
 	HEALTH_OK,
 	HEALTH_SLOT_UNOWNED,
 	HEALTH_OWNER_FAILED,
@@ -43,8 +43,8 @@ enum health_reason {
 
 struct health {
 	bool ok, was_ok;
-	bool is_fenced;      /* the lease has lapsed since we last were ok */
-	uint8_t reason;      /* enum health_reason */
+	bool is_fenced; /* the lease has lapsed since we last were ok */
+	enum health_reason reason;
 	uint64_t started_ms, /* of this process */
 		loading_ms,  /* a primary last loaded, or had to put off a collision; 0: never */
 		minority_ms; /* last seen in a minority; 0: never */

@@ -20,7 +20,7 @@ static_assert(QUICK_WINDOW_MS <= HEALTH_WRITABLE_MS, "a restarted primary must n
 
 /* ---- tokens and notices (RULES.md "Token and notice") ---- */
 
-/* Any member may be the next primary, and may crash before it has sent anything as one. */
+/* Any replica may be the next primary, and may crash before it has sent anything as one. */
 void
 quick_send_token(struct cluster *c, uint32_t node, struct effects *out)
 {
@@ -31,20 +31,18 @@ quick_send_token(struct cluster *c, uint32_t node, struct effects *out)
 	struct module_msg token = {.type = MODULE_TOKEN};
 	struct module_msg files = {MODULE_FILES, .files_offset = c->facts->files_offset};
 	memcpy(token.token, c->config.token.bytes, NOTICE_TOKEN_LEN);
-	if (!n->quick_election || !knows_us || !is_due || !view_same_shard(c, 0, node) ||
-	    !emit_module(c, out, node, &token) ||
-	    (n->two_phases && !emit_module(c, out, node, &files)))
+	if (n->kind != PEER_QUICK || !knows_us || !is_due || !view_same_shard(c, 0, node) ||
+	    !emit_module(c, out, node, &token) || !emit_module(c, out, node, &files))
 		return;
 	n->token_sent_ms = c->now_ms;
 	n->files_sent = c->facts->files_offset;
 }
 
 void
-quick_on_token(struct cluster *c, const struct received *m, struct effects *out)
+quick_on_token(struct cluster *c, const struct received *m, struct effects *)
 {
 	static const struct notice_token none;
 	struct node *n = &c->nodes[m->sender];
-	(void)out;
 	n->has_restarted |= memcmp(n->token.bytes, none.bytes, NOTICE_TOKEN_LEN) != 0 &&
 			    memcmp(n->token.bytes, m->body.token, NOTICE_TOKEN_LEN) != 0;
 	memcpy(n->token.bytes, m->body.token, NOTICE_TOKEN_LEN);
@@ -52,10 +50,9 @@ quick_on_token(struct cluster *c, const struct received *m, struct effects *out)
 }
 
 void
-quick_on_files(struct cluster *c, const struct received *m, struct effects *out)
+quick_on_files(struct cluster *c, const struct received *m, struct effects *)
 {
-	struct member_crash *crash = &c->nodes[m->sender].crash;
-	(void)out;
+	struct peer_crash *crash = &c->nodes[m->sender].crash;
 	crash->knows_files = true;
 	crash->files_offset = m->body.files_offset;
 }
@@ -65,13 +62,13 @@ void
 quick_on_new_link(struct cluster *c, uint32_t node)
 {
 	c->nodes[node].has_token = false;
-	c->nodes[node].crash = (struct member_crash){0};
+	c->nodes[node].crash = (struct peer_crash){0};
 }
 
 void
 quick_on_head(struct cluster *c, uint32_t node, const struct bus_head *head)
 {
-	struct member_crash *crash = &c->nodes[node].crash;
+	struct peer_crash *crash = &c->nodes[node].crash;
 	if (c->now_ms > crash->noticed_ms + QUICK_SETTLE_MS)
 		crash->at_ms = 0;
 	if (!node_id_is_nobody(&head->replica_of))
@@ -126,7 +123,7 @@ begin(struct cluster *c, enum failover_cause cause, uint64_t from_ms, uint64_t o
 }
 
 static void
-begin_with_notice(struct cluster *c, const struct member_crash *crash, struct effects *out)
+begin_with_notice(struct cluster *c, const struct peer_crash *crash, struct effects *out)
 {
 	begin(c, FAILOVER_CRASH_NOTICE, crash->at_ms, crash->offset);
 	c->quick.crashed_ms = crash->at_ms;
@@ -181,7 +178,7 @@ static enum quick_end
 refute(const struct cluster *c, const struct node *primary)
 {
 	bool is_new = c->facts->offset != 0 && c->facts->offset <= primary->crash.replica_offset;
-	if (!c->config.quick_election || !primary->quick_election)
+	if (!c->config.quick_election || primary->kind != PEER_QUICK)
 		return QUICK_SWITCHED_OFF;
 	if (c->quick.crashed_ms == 0)
 		return QUICK_NO_OBSTACLE;
@@ -207,7 +204,7 @@ offset_is_final(const struct cluster *c)
 	       (has_all_writes(c) && c->now_ms >= q->since_ms + QUICK_SETTLE_MS);
 }
 
-/* Returns whether waiting would save nothing, because no file and no member has more than we.
+/* Returns whether waiting would save nothing, because no file and no replica has more than we.
  * If we were cut off before the notice came, we may have missed the news of a save. */
 static bool
 rest_is_lost(const struct cluster *c, const struct node *primary)

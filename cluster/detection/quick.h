@@ -19,7 +19,7 @@ struct received;
 /* The wait for what is still on its way: the stream's end, old frames, the siblings' offsets. */
 #define QUICK_SETTLE_MS 20
 #define QUICK_RANK_MS   200   /* for each sibling that is ahead */
-#define QUICK_TOKEN_MS  10000 /* the token is repeated, in case the member did not know us yet */
+#define QUICK_TOKEN_MS  10000 /* the token is repeated, in case the peer did not know us yet */
 
 /* Why evidence has not led to a win. */
 enum quick_end {
@@ -35,7 +35,7 @@ enum quick_end {
 	QUICK_END_COUNT,
 };
 
-struct member_crash {               /* what we know of a member's end; part of struct node */
+struct peer_crash {                 /* what we know of a peer's end; part of struct node */
 	uint64_t at_ms, noticed_ms; /* at_ms 0: it runs, as far as we know */
 	uint64_t history, offset;   /* from its notice */
 	bool knows_files;           /* it has told us that its files end before files_offset */
@@ -59,7 +59,7 @@ struct quick {
 
 const char *quick_end_name(enum quick_end end);
 
-/* Gives a member of our shard our token and the end of our files, if that is due. */
+/* Gives a node of our shard our token and the end of our files, if that is due. */
 void quick_send_token(struct cluster *c, uint32_t node, struct effects *out);
 /* These handle TOKEN and FILES. */
 void quick_on_token(struct cluster *c, const struct received *m, struct effects *out);
@@ -68,7 +68,7 @@ void quick_on_files(struct cluster *c, const struct received *m, struct effects 
 void quick_on_new_link(struct cluster *c, uint32_t node);
 /* A frame of the node has come. */
 void quick_on_head(struct cluster *c, uint32_t node, const struct bus_head *head);
-/* Handles CLUSTER_NOTICE. One that is not signed with a member's token is ignored. */
+/* Handles CLUSTER_NOTICE. One that is not signed with a peer's token is ignored. */
 void quick_on_notice(struct cluster *c, const struct notice *notice);
 /* A quorum has not heard our primary, which cannot have served since from_ms. That begins evidence,
  * for which we must have reached offset, or renews it. */

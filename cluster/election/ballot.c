@@ -79,7 +79,7 @@ ballot_spend_all(struct cluster *c)
 static bool
 may_be_late(const struct cluster *c, const struct node *n, uint64_t epoch)
 {
-	if (!c->config.quick_election || !n->two_phases || n->primary == NODE_NONE ||
+	if (!c->config.quick_election || n->kind != PEER_QUICK || n->primary == NODE_NONE ||
 	    c->live.current_epoch - epoch >= BALLOT_LATE_EPOCHS ||
 	    epoch < c->nodes[n->primary].voted_epoch || epoch < c->nodes[n->primary].config_epoch)
 		return false;

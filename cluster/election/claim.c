@@ -13,12 +13,11 @@
 
 /* A restart forgets for which shards we have voted, so any later vote then counts against it. */
 void
-claim_on_claim(struct cluster *c, const struct received *m, struct effects *out)
+claim_on_claim(struct cluster *c, const struct received *m, struct effects *)
 {
 	struct node *winner = &c->nodes[m->sender];
 	uint64_t epoch = m->body.claim.epoch;
 	uint32_t replaced = view_find(c, &m->body.claim.replaced);
-	(void)out;
 	if (replaced == NODE_NONE || !node_votes(winner) || winner->config_epoch < epoch ||
 	    (c->nodes[replaced].voted_epoch != epoch && c->live.last_vote_epoch > epoch))
 		return;
@@ -47,10 +46,9 @@ send_accepts(struct cluster *c, struct effects *out)
 /* ---- the winner ---- */
 
 void
-claim_on_accept(struct cluster *c, const struct received *m, struct effects *out)
+claim_on_accept(struct cluster *c, const struct received *m, struct effects *)
 {
 	struct own_claim *claim = &c->claim;
-	(void)out;
 	if (m->body.claim.epoch == claim->epoch && node_votes(&c->nodes[m->sender]) &&
 	    !voter_set_has(&claim->accepted, m->sender))
 		voter_set_add(&claim->accepted, m->sender);
@@ -79,7 +77,7 @@ static bool
 serves_already(const struct cluster *c, uint32_t sender, const struct bus_head *head)
 {
 	return sender != c->claim.replaced && view_same_shard(c, 0, sender) &&
-	       !c->nodes[sender].two_phases && node_id_is_nobody(&head->replica_of) &&
+	       c->nodes[sender].kind != PEER_QUICK && node_id_is_nobody(&head->replica_of) &&
 	       head->state_ok && head->offset >= c->facts->offset &&
 	       head->config_epoch > c->durable.config_epoch &&
 	       !epoch_is_delayed(c, sender, head->config_epoch) &&
@@ -141,11 +139,11 @@ could_win(const struct cluster *c, const struct node *n)
 {
 	const struct own_claim *claim = &c->claim;
 	bool has_ended = claim->is_early || c->nodes[claim->replaced].crash.at_ms != 0;
-	if (n->two_phases && !n->stands && has_answered(c, n))
+	if (n->kind == PEER_QUICK && !n->stands && has_answered(c, n))
 		return false;
 	return n->in_use && n->primary == claim->replaced && n->crash.at_ms == 0 &&
 	       !node_has(n, NODE_NOFAILOVER | NODE_FAIL) &&
-	       (claim->was_failed || (n->quick_election && has_ended));
+	       (claim->was_failed || (n->kind == PEER_QUICK && has_ended));
 }
 
 /* A sibling that answers will either follow us or show its own claim. One that has asked for a
@@ -158,7 +156,7 @@ is_contested(const struct cluster *c)
 	uint32_t voters = 0;
 	for (const struct node *n = c->nodes + 1; n < c->nodes + c->high; n++) {
 		uint64_t at_ms = n->asked_epoch > claim->epoch ? c->now_ms : n->acked_ms;
-		voters += n->in_use && node_votes(n) && n->two_phases;
+		voters += n->in_use && node_votes(n) && n->kind == PEER_QUICK;
 		if (could_win(c, n))
 			heard_ms = greater(heard_ms, greater(at_ms, saved_ms));
 	}

@@ -43,9 +43,8 @@ struct node;
 #define ELECTION_DELAY_MS        500  /* so that FAIL spreads first (RULES.md "Election delay") */
 #define ELECTION_JITTER_MS       500
 #define ELECTION_RANK_MS         1000
-#define ELECTION_SHARD_RANK_MS   500 /* for each failed shard that goes before ours */
-#define ELECTION_FAST_RANK_MS    20  /* per rank of the shard, without epochs of its own */
-#define ELECTION_FAST_AGAIN_MS   50  /* before voters are asked again; it doubles */
+#define ELECTION_FAST_RANK_MS    20 /* per rank of the shard, without epochs of its own */
+#define ELECTION_FAST_AGAIN_MS   50 /* before voters are asked again; it doubles */
 #define ELECTION_AGAIN_MS_MAX    1000
 #define ELECTION_YIELD_MS        1500 /* after each request of a sibling, if we stand early */
 #define ELECTION_COLLISION_MS    100  /* the least short backoff after a collision */
@@ -71,7 +70,7 @@ enum election_state { ELECTION_IDLE, ELECTION_WAITING, ELECTION_ASKING };
 
 /* Why a replica does not start an election (RULES.md "Who may ask for votes" and
  * "Age of the data"). */
-enum election_refusal {
+enum election_refusal : uint8_t {
 	ELECTION_ALLOWED,
 	ELECTION_NOT_A_REPLICA,
 	ELECTION_PRIMARY_UNKNOWN,
@@ -117,8 +116,8 @@ struct election {
 	bool waives_votes;   /* ASKING: consent alone will do (term.h) */
 	bool best;           /* no sibling is ahead, so we ask without delay */
 	uint64_t lost_epoch; /* another node has won it; 0 once that is traced */
-	uint32_t rank, shard_rank;
-	uint8_t refused; /* the enum election_refusal that was traced last */
+	uint32_t rank;
+	enum election_refusal refused; /* what was traced last */
 };
 
 const char *election_refusal_name(enum election_refusal refusal);

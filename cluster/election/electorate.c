@@ -33,7 +33,7 @@ static bool
 could_vote(const struct cluster *c, uint32_t node)
 {
 	const struct node *n = &c->nodes[node];
-	return n->in_use && node_votes(n) && n->out_up && (n->in != 0 || n->quick_election) &&
+	return n->in_use && node_votes(n) && n->out_up && (n->in != 0 || n->kind == PEER_QUICK) &&
 	       (node != c->nodes[0].primary || c->manual.offset_known);
 }
 
@@ -54,7 +54,7 @@ electorate_can_elect_late(const struct cluster *c)
 	uint32_t votes = e->votes.count;
 	for (uint32_t i = 1; i < c->high; i++)
 		votes += could_vote(c, i) && !voter_set_has(&e->votes, i) &&
-			 c->nodes[i].two_phases && c->nodes[i].config_epoch < e->epoch;
+			 c->nodes[i].kind == PEER_QUICK && c->nodes[i].config_epoch < e->epoch;
 	return votes >= election_votes_needed(c);
 }
 
@@ -62,7 +62,7 @@ electorate_can_elect_late(const struct cluster *c)
 bool
 electorate_locks(const struct cluster *c, uint32_t node)
 {
-	return !c->nodes[node].quick_election && !node_has(&c->nodes[node], NODE_LIGHT_MODULE);
+	return c->nodes[node].kind != PEER_QUICK && !node_has(&c->nodes[node], NODE_LIGHT_MODULE);
 }
 
 uint32_t

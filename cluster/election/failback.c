@@ -54,11 +54,21 @@ set_attempts(struct cluster *c, uint64_t attempts)
 	c->failback.attempts = attempts;
 }
 
+/* Returns 0 if there is no failback. */
+static uint64_t
+first_delay_ms(const struct cluster *c)
+{
+	uint32_t primary = view_my_primary(c);
+	bool must_not_lead = c->config.is_replica_set && primary != NODE_NONE &&
+			     c->nodes[primary].priority == PRIORITY_NEVER;
+	return must_not_lead ? FAILBACK_FROM_NEVER_MS : c->config.failback_ms;
+}
+
 static uint64_t
 delay_ms(const struct cluster *c)
 {
-	uint64_t doubled_ms = c->config.failback_ms << sooner(c->failback.attempts, DOUBLINGS_MAX);
-	return greater(c->config.failback_ms, sooner(doubled_ms, FAILBACK_PROBATION_MS));
+	uint64_t doubled_ms = first_delay_ms(c) << sooner(c->failback.attempts, DOUBLINGS_MAX);
+	return greater(first_delay_ms(c), sooner(doubled_ms, FAILBACK_PROBATION_MS));
 }
 
 /* A resharding has no open slot between two slots, but it keeps changing their number. */
@@ -110,7 +120,7 @@ first_rival(const struct cluster *c)
 	return first;
 }
 
-/* Pings the members that have not answered since our announcement. Returns whether all have, and
+/* Pings the peers that have not answered since our announcement. Returns whether all have, and
  * we have applied what our primary had then. A replica that lags would prolong the pause. */
 static bool
 hear_shard(struct cluster *c, const struct node *primary)
@@ -175,7 +185,7 @@ failback_run(struct cluster *c, struct effects *out)
 			return;
 		f->steady_ms = c->now_ms;
 	}
-	if (c->config.failback_ms == 0 || index == NODE_NONE) {
+	if (first_delay_ms(c) == 0 || index == NODE_NONE) {
 		set_attempts(c, 0);
 		f->steady_ms = c->now_ms;
 		enter(c, FAILBACK_WAITING);

@@ -7,6 +7,9 @@
  * two voting primaries fewer. Each failback lowers the sum of the primaries' priorities, or else
  * the sum of the squares of the zones' counts. So failbacks come to an end.
  *
+ * A member of a replica set with replica-priority 0 is elected if no other one has all writes. The
+ * others then take over from it even without cluster-failback.
+ *
  * One runs at a time. A replica shows BUS_FAILBACK, then hears its shard, and starts only if no
  * other node shows that flag. Of two siblings at least one therefore sees the other.
  *
@@ -25,6 +28,9 @@ struct node;
 #define FAILBACK_ANSWER_MS 2000 /* for our shard to answer, and for us to reach its offset */
 /* The delay doubles up to this time. So long without a fault also resets it. */
 #define FAILBACK_PROBATION_MS 3600000
+
+constexpr int32_t PRIORITY_NEVER = INT32_MAX; /* in a replica set: replica-priority 0 */
+constexpr uint64_t FAILBACK_FROM_NEVER_MS = 1000;
 
 enum failback_state { FAILBACK_WAITING, FAILBACK_ANNOUNCED, FAILBACK_RUNNING };
 

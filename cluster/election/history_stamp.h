@@ -5,6 +5,6 @@
 
 /* An id without a stamp has random bits in its place, so it names no shard. */
 struct history_stamp {
-	uint64_t term;  /* 0: none */
-	uint32_t shard; /* a digest of the shard id */
+	uint64_t generation; /* 0: none */
+	uint32_t shard;      /* a digest of the shard id */
 };

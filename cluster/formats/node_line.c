@@ -1,7 +1,7 @@
 /* cluster/formats/node_line.c - a node as a line of text. */
 #include "cluster/formats/node_line.h"
 
-#include <string.h>
+#include <stdcountof.h>
 
 #include "proto/base/bytes.h"
 
@@ -53,7 +53,7 @@ put_flags(struct text_writer *t, unsigned flags)
 		{NODE_NOADDR, "noaddr"}, {NODE_NOFAILOVER, "nofailover"},
 	};
 	bool any = false;
-	for (size_t i = 0; i < sizeof(names) / sizeof(names[0]); i++) {
+	for (size_t i = 0; i < countof(names); i++) {
 		if ((flags & names[i].flag) == 0)
 			continue;
 		if (any)

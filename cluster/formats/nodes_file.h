@@ -5,9 +5,10 @@
  *     vars shard-id:<id> <shard id>   ours: what a line of Redis 7.0 has no place for
  *     vars nodename:<id> <name>       ours
  *     vars foreign-offset:<id> <n>    ours (restart.h "Unrelated histories")
- *     vars absent:<id> <term>,<offset>   ours (last_run.h "Absent member")
+ *     vars absent:<id> <generation>,<offset>   ours (last_run.h "Absent peer")
  *     vars unaware:<id> <first slot>-<last slot>   ours (slots.h "Unaware source")
  *     vars key:<id> <public key>      ours (credential.h), or "unknown"; none: the node has no key
+ *     vars signs:<id> yes|direct      ours: the state of that key (proto/bus/key.h)
  *     vars restarts <n>               ours (position.h)
  *     vars formerShard <n>            ours (restart.h), as are termBefore, termAfter, wonEarly,
  *                                     wonOffset and termResumed
@@ -15,6 +16,7 @@
  *     vars grantee <id>               ours (grant_note.h)
  *     vars replicaSet <name>,<address>,<address>,<address> [replicaSetSelf <address>]
  *                                     ours (view.h, struct set_note)
+ *     vars copyOf <host>@<bus port>   ours (likewise): no node starts with this file
  *     vars syncPromise <n>            ours, once sync-replication has been on (consent.h)
  *     vars syncNote <replication id>,<offset>,<epoch>[,<id>[,<id>]]   ours (sync_facts.h)
  *     vars tiebreak:<n> <winner>      ours (arbiter.h)
@@ -78,14 +80,14 @@ const char *nodes_file_status_text(enum nodes_file_status status);
 
 /*
  * Returns the most that nodes_file_write() needs for a view of so many nodes. A node's lines
- * have less than 1472 bytes without its slots. A slot takes at most 6 bytes at its owner
+ * have less than 1536 bytes without its slots. A slot takes at most 6 bytes at its owner
  * (" 16383") and 51 as an open slot (" [16383->-<id>]"). A tiebreak takes at most 75 bytes, and
  * the line of a replica set less than its struct.
  */
 static inline size_t
 nodes_file_size_max(uint32_t nodes_max)
 {
-	return ((size_t)nodes_max + 1) * 1472 + 256 + (size_t)SLOT_COUNT * (6 + 51) +
+	return ((size_t)nodes_max + 1) * 1536 + 256 + (size_t)SLOT_COUNT * (6 + 51) +
 	       (size_t)ARBITER_TIEBREAKS_MAX * 75 + sizeof(struct set_note);
 }
 

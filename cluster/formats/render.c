@@ -6,6 +6,7 @@
 #include "cluster/formats/render.h"
 
 #include "cluster/formats/node_line.h"
+#include "proto/bus/codec.h"
 #include "proto/resp/writer.h"
 
 typedef void (*put_function)(struct text_writer *t, const struct cluster *c,
@@ -107,26 +108,13 @@ static void
 put_message_counts(struct text_writer *t, const uint64_t counts[BUS_TYPE_COUNT],
 		   const char *direction)
 {
-	static const char *const names[BUS_TYPE_COUNT] = {
-		[BUS_PING] = "ping",
-		[BUS_PONG] = "pong",
-		[BUS_MEET] = "meet",
-		[BUS_FAIL] = "fail",
-		[BUS_PUBLISH] = "publish",
-		[BUS_AUTH_REQUEST] = "auth-req",
-		[BUS_AUTH_ACK] = "auth-ack",
-		[BUS_UPDATE] = "update",
-		[BUS_MFSTART] = "mfstart",
-		[BUS_MODULE] = "module",
-		[BUS_PUBLISH_SHARD] = "publishshard",
-	};
 	uint64_t total = 0;
 	for (unsigned type = 0; type < BUS_TYPE_COUNT; type++) {
 		if (counts[type] == 0)
 			continue;
 		total += counts[type];
 		text_word(t, "cluster_stats_messages_");
-		text_word(t, names[type]);
+		text_word(t, bus_type_name(type));
 		put_count(t, direction, counts[type]);
 	}
 	text_word(t, "cluster_stats_messages");
@@ -134,9 +122,8 @@ put_message_counts(struct text_writer *t, const uint64_t counts[BUS_TYPE_COUNT],
 }
 
 void
-render_info_text(struct text_writer *t, const struct cluster *c, const struct cluster_facts *facts)
+render_info_text(struct text_writer *t, const struct cluster *c, const struct cluster_facts *)
 {
-	(void)facts;
 	bool ok = c->health.ok && !recovery_fails_state(c);
 	text_word(t, ok ? "cluster_state:ok\r\n" : "cluster_state:fail\r\n");
 	put_slot_counts(t, c);

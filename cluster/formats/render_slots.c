@@ -2,7 +2,6 @@
  * clients that route by slot. Where data lcores have ports (lcore-ports), a run of slots ends with
  * its lcore's, and has that port.
  */
-#include <string.h>
 
 #include "cluster/formats/node_line.h"
 #include "cluster/formats/render.h"
@@ -184,8 +183,8 @@ health_of(const struct node *n, const struct cluster_facts *facts)
 
 /* Redis: addNodeDetailsToShardReply(). */
 static void
-reply_member(const struct cluster *c, const struct node *n, const struct part *part,
-	     const struct cluster_facts *facts, struct resp_writer *w)
+reply_shard_node(const struct cluster *c, const struct node *n, const struct part *part,
+		 const struct cluster_facts *facts, struct resp_writer *w)
 {
 	bool hostname = n->hostname[0] != '\0';
 	bool alike = n->lcore_ports.first != 0 && n->lcore_ports.count == part->lcores;
@@ -266,17 +265,17 @@ reply_shard(const struct cluster *c, const struct replica_lists *lists, const st
 	    const struct cluster_facts *facts, struct resp_writer *w)
 {
 	uint32_t node = part->primary;
-	size_t members = 1;
+	size_t count = 1;
 	for (uint32_t i = lists->first[node]; i != NODE_NONE; i = lists->next[i])
-		members++;
+		count++;
 	resp_map(w, 2);
 	resp_bulk_text(w, "slots");
 	reply_slot_ranges(&c->nodes[node], part, w);
 	resp_bulk_text(w, "nodes");
-	resp_array(w, members);
-	reply_member(c, &c->nodes[node], part, facts, w);
+	resp_array(w, count);
+	reply_shard_node(c, &c->nodes[node], part, facts, w);
 	for (uint32_t i = lists->first[node]; i != NODE_NONE; i = lists->next[i])
-		reply_member(c, &c->nodes[i], part, facts, w);
+		reply_shard_node(c, &c->nodes[i], part, facts, w);
 }
 
 void

@@ -7,21 +7,34 @@
 #include "proto/base/hex.h"
 
 #define UNKNOWN_WORD "unknown"
+#define SIGNS_WORD   "yes"
+#define DIRECT_WORD  "direct"
 
 static bool
 has_key(const struct credential *credential, const struct bus_key *key)
 {
-	return key != NULL && credential->state == CREDENTIAL_KEYED &&
+	return key != NULL && credential->state >= CREDENTIAL_KEYED &&
 	       bus_key_equal(&credential->key, key);
 }
 
 uint32_t
-credential_find_member(const struct cluster *c, const struct node_id *id)
+credential_find_peer(const struct cluster *c, const struct node_id *id)
 {
 	uint32_t node = view_find(c, id);
 	return node == NODE_NONE || node_has(&c->nodes[node], NODE_MYSELF | NODE_HANDSHAKE)
 		       ? NODE_NONE
 		       : node;
+}
+
+uint32_t
+credential_find_key(const struct cluster *c, const struct bus_key *key)
+{
+	for (uint32_t i = 1; i < c->high; i++) {
+		const struct node *n = &c->nodes[i];
+		if (n->in_use && !node_has(n, NODE_HANDSHAKE) && has_key(&n->credential, key))
+			return i;
+	}
+	return NODE_NONE;
 }
 
 /* A node that is added again during its ban knows us before we know it, and learns our slots only
@@ -46,27 +59,42 @@ credential_admits(const struct cluster *c, const struct bus_head *head, const st
 			return true;
 	if (head->light)
 		return false;
-	uint32_t sender = credential_find_member(c, &head->sender);
+	uint32_t sender = credential_find_peer(c, &head->sender);
 	if (sender != NODE_NONE && c->nodes[sender].credential.state == CREDENTIAL_PLAIN)
 		return true;
 	return is_forgotten(c, head, key);
 }
 
 bool
-credential_is_current(const struct cluster *c, uint32_t node, const struct bus_key *key)
+credential_is_met(const struct credential *known, const struct credential *shown)
 {
-	const struct credential *credential = &c->nodes[node].credential;
-	return key != NULL ? has_key(credential, key) : credential->state == CREDENTIAL_PLAIN;
+	return known->state < CREDENTIAL_KEYED ||
+	       (shown->state >= known->state && bus_key_equal(&shown->key, &known->key));
 }
 
 void
-credential_on_key(struct cluster *c, uint32_t node, const struct bus_key *key)
+credential_set(struct cluster *c, uint32_t node, const struct credential *credential)
 {
 	struct node *n = &c->nodes[node];
-	n->credential = key != NULL ? (struct credential){CREDENTIAL_KEYED, *key}
-				    : (struct credential){.state = CREDENTIAL_PLAIN};
+	n->credential = *credential;
 	if (!node_has(n, NODE_HANDSHAKE))
 		persist_want(c);
+}
+
+/* The sender may be out of date, unless it reaches the node now. But a stranger may have the
+ * address of a node that is down, so a first key counts without that, and so does a higher state of
+ * the same key. A node that has gone back to 0.5.0 corrects the latter on its next link to us. */
+void
+credential_on_gossip(struct cluster *c, uint32_t node, struct credential told, bool is_reached)
+{
+	const struct node *n = &c->nodes[node];
+	bool counts = is_reached;
+	if (n->credential.state == CREDENTIAL_UNKNOWN)
+		counts |= told.state >= CREDENTIAL_KEYED;
+	else if (bus_key_equal(&told.key, &n->credential.key))
+		counts = told.state > n->credential.state && n->in == 0;
+	if (counts && !n->out_up && told.state != CREDENTIAL_UNKNOWN)
+		credential_set(c, node, &told);
 }
 
 /* ---- nodes.conf ---- */
@@ -88,11 +116,17 @@ credential_write(const struct cluster *c, uint32_t node, struct text_writer *t)
 	text_word(t, "vars " CREDENTIAL_VAR);
 	text_id(t, &n->id);
 	text_word(t, " ");
-	if (n->credential.state == CREDENTIAL_KEYED)
-		put_key(t, &n->credential.key);
-	else
+	if (n->credential.state == CREDENTIAL_UNKNOWN)
 		text_word(t, UNKNOWN_WORD);
+	else
+		put_key(t, &n->credential.key);
 	text_word(t, "\n");
+	if (!credential_signs(&n->credential))
+		return;
+	text_word(t, "vars " CREDENTIAL_SIGNS_VAR);
+	text_id(t, &n->id);
+	text_word(t, n->credential.state == CREDENTIAL_DIRECT ? " " DIRECT_WORD "\n"
+							      : " " SIGNS_WORD "\n");
 }
 
 void
@@ -115,6 +149,19 @@ credential_read(struct cluster *c, uint32_t node, struct span value)
 		span_equal(value, SPAN(UNKNOWN_WORD)) ? CREDENTIAL_UNKNOWN : CREDENTIAL_KEYED;
 	return credential->state == CREDENTIAL_UNKNOWN ||
 	       hex_decode(value, credential->key.bytes, BUS_KEY_SIZE);
+}
+
+/* The line follows that of the key, and means nothing without it. */
+bool
+credential_read_signs(struct cluster *c, uint32_t node, struct span value)
+{
+	bool is_direct = span_equal(value, SPAN(DIRECT_WORD));
+	if (node == NODE_NONE || (!is_direct && !span_equal(value, SPAN(SIGNS_WORD))))
+		return false;
+	struct credential *credential = &c->nodes[node].credential;
+	if (credential->state >= CREDENTIAL_KEYED)
+		credential->state = is_direct ? CREDENTIAL_DIRECT : CREDENTIAL_SIGNS;
+	return true;
 }
 
 bool

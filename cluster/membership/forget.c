@@ -7,7 +7,6 @@
 #include "cluster/core/view.h"
 #include "cluster/membership/role.h"
 #include "cluster/slots/slots.h"
-#include "proto/base/assert.h"
 #include "proto/base/elapsed.h"
 
 static bool
@@ -118,14 +117,16 @@ enum reset_refusal
 reset_node(struct cluster *c, bool hard, struct effects *out)
 {
 	struct node *me = view_myself(c);
-	if (node_is_primary(me) && slots_have_keys(c))
+	bool has_keys = node_is_primary(me) && slots_have_keys(c);
+	/* A restarted primary that waits for its shard refuses FLUSHALL, as a replica does. */
+	if (has_keys && (c->restart.state == RESTART_DECIDED || c->consent.on))
 		return RESET_HAS_KEYS;
 	if (consent_is_last_member(c))
 		return RESET_LAST_IN_SET;
 	if (c->manual.state != MANUAL_IDLE)
 		manual_end(c, MANUAL_ROLE_CHANGED, out);
 	election_reset(c);
-	if (node_is_replica(me))
+	if (node_is_replica(me) || has_keys)
 		role_leave_shard(c, out);
 	else if (c->consent.on) /* our next term must not count in the shard that we leave */
 		c->data_shard = me->shard_id = view_random_id(c);

@@ -36,5 +36,6 @@ void forget_pardon(struct cluster *c, const struct node_id *id);
 void forget_on_report(struct cluster *c, uint32_t node, uint64_t left_s, struct effects *out);
 /* Lists up to room blacklisted nodes for the FORGOTTEN_NODE extension; returns their number. */
 uint32_t forget_list(const struct cluster *c, struct bus_forgotten *at, uint32_t room);
-/* Carries out CLUSTER RESET. A primary that holds keys refuses, and nothing changes. */
+/* Carries out CLUSTER RESET. A primary that holds keys refuses, and nothing changes, unless it
+ * still waits for its shard after a restart. */
 enum reset_refusal reset_node(struct cluster *c, bool hard, struct effects *out);

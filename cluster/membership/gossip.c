@@ -10,6 +10,7 @@
 #include "cluster/detection/failure.h"
 #include "cluster/membership/forget.h"
 #include "cluster/membership/link.h"
+#include "proto/base/address.h"
 #include "proto/base/assert.h"
 
 #define FETCH_AHEAD 16u /* prefetch distance: about the cache misses a core can overlap */
@@ -58,7 +59,10 @@ fill_entry(struct cluster *c, uint32_t node, struct bus_gossip *entry)
 				     .port = n->port,
 				     .cport = n->cport,
 				     .pport = n->pport,
-				     .flags = n->flags};
+				     .flags = n->flags,
+				     .credential = n->credential,
+				     .is_reached =
+					     n->out_up && !node_has(n, NODE_PFAIL | NODE_FAIL)};
 	memcpy(entry->ip, n->ip, BUS_IP_LEN);
 	n->sampled = c->sampled;
 }
@@ -146,6 +150,26 @@ copy_address(struct node *n, const struct bus_gossip *entry)
 	n->port = entry->port;
 	n->pport = entry->pport;
 	n->cport = entry->cport;
+	n->credential = credential_anywhere(n->credential);
+}
+
+static bool
+has_keys(const struct bus_ping *ping)
+{
+	return (ping->extensions & BUS_EXT_KEYS) != 0;
+}
+
+/* A host name may lead the sender straight to the node, and us through a NAT. */
+static void
+take_key(struct cluster *c, uint32_t node, const struct bus_gossip *entry)
+{
+	const struct node *n = &c->nodes[node];
+	bool is_same_place =
+		same_address(n, entry) && address_parse(span_of(n->ip), &(struct address){});
+	struct credential told =
+		is_same_place ? entry->credential : credential_anywhere(entry->credential);
+	if (!node_has(n, NODE_HANDSHAKE))
+		credential_on_gossip(c, node, told, entry->is_reached);
 }
 
 /* Returns the new node, or NODE_NONE. */
@@ -180,8 +204,11 @@ gossip_process_meet(struct cluster *c, const struct bus_ping *ping, struct effec
 		const struct bus_gossip *entry = &ping->gossip[i];
 		uint32_t node =
 			view_find(c, &entry->id) == NODE_NONE ? learn(c, entry, out) : NODE_NONE;
-		if (node != NODE_NONE)
-			c->nodes[node].invited = true;
+		if (node == NODE_NONE)
+			continue;
+		c->nodes[node].invited = true;
+		if (has_keys(ping))
+			take_key(c, node, entry);
 	}
 }
 
@@ -244,18 +271,16 @@ adopt_address(struct cluster *c, uint32_t node, const struct bus_gossip *entry, 
 		emit_role(c, out, node); /* as Valkey 8 (its pull request 965) */
 }
 
-/* reporter is NODE_NONE if the sender's failure reports do not count. */
+struct teller {            /* how far the gossip of one message counts */
+	uint32_t reporter; /* the sender; NODE_NONE if its failure reports do not count */
+	bool has_keys;
+	bool introduces; /* we add the nodes that we do not know */
+};
+
 static void
-take_entry(struct cluster *c, uint32_t reporter, const struct bus_gossip *entry, uint64_t hash,
-	   struct effects *out)
+take_news(struct cluster *c, uint32_t node, uint32_t reporter, const struct bus_gossip *entry,
+	  struct effects *out)
 {
-	uint32_t node = view_find_hashed(c, &entry->id, hash);
-	if (node == NODE_NONE) {
-		learn(c, entry, out);
-		return;
-	}
-	if (node == 0)
-		return;
 	bool failing = (entry->flags & (NODE_PFAIL | NODE_FAIL)) != 0;
 	if (reporter != NODE_NONE && failing)
 		failure_report(c, node, reporter, out);
@@ -265,6 +290,21 @@ take_entry(struct cluster *c, uint32_t reporter, const struct bus_gossip *entry,
 		adopt_pong(c, &c->nodes[node], entry);
 	join_probe(c, &c->nodes[node], entry);
 	adopt_address(c, node, entry, out);
+}
+
+static void
+take_entry(struct cluster *c, const struct teller *from, const struct bus_gossip *entry,
+	   uint64_t hash, struct effects *out)
+{
+	uint32_t node = view_find_hashed(c, &entry->id, hash);
+	if (node == 0)
+		return;
+	if (node != NODE_NONE)
+		take_news(c, node, from->reporter, entry, out);
+	else if (from->introduces)
+		node = learn(c, entry, out);
+	if (node != NODE_NONE && from->has_keys)
+		take_key(c, node, entry);
 }
 
 void
@@ -278,12 +318,18 @@ gossip_process(struct cluster *c, uint32_t sender, const struct bus_msg *msg, st
 	/* A view of a thousand nodes exceeds the cache, so entries are prefetched ahead. */
 	/* Only voters report. */
 	bool reports = node_votes(&c->nodes[sender]) && node_id_is_nobody(&msg->head.replica_of);
-	uint32_t reporter = reports ? sender : NODE_NONE;
+	/* A sender that signs adds the keys as soon as it knows us. Until then we would have to
+	 * believe whichever server answers at a new node's address. */
+	const struct teller from = {
+		.reporter = reports ? sender : NODE_NONE,
+		.has_keys = has_keys(ping),
+		.introduces = has_keys(ping) || !credential_signs(&c->nodes[sender].credential),
+	};
 	uint64_t hashes[FETCH_AHEAD];
 	for (unsigned i = 0; i < ping->gossip_count + FETCH_AHEAD; i++) {
 		uint64_t *hash = &hashes[i % FETCH_AHEAD];
 		if (i >= FETCH_AHEAD)
-			take_entry(c, reporter, &ping->gossip[i - FETCH_AHEAD], *hash, out);
+			take_entry(c, &from, &ping->gossip[i - FETCH_AHEAD], *hash, out);
 		if (i < ping->gossip_count) {
 			*hash = view_hash(c, &ping->gossip[i].id);
 			view_fetch_place(c, *hash);

@@ -7,8 +7,6 @@
 #include "cluster/core/view.h"
 #include "cluster/membership/forget.h"
 #include "cluster/membership/link.h"
-#include "cluster/membership/role.h"
-#include "proto/base/assert.h"
 
 #define UNANSWERED_MS 500  /* a refusal would have come by then */
 #define THIRD_SYN_MS  3500 /* TCP repeats a SYN after 1 s and 3 s */
@@ -99,6 +97,7 @@ set_address(struct cluster *c, uint32_t node, const char *ip, const struct bus_h
 	n->pport = head->pport;
 	n->cport = head->cport;
 	n->flags &= (uint16_t)~NODE_NOADDR;
+	n->credential = credential_anywhere(n->credential);
 	link_close_out(c, node, out);
 	emit_trace(c, out, TRACE_ADDRESS_CHANGED, node, 0);
 	persist_want(c);
@@ -120,7 +119,10 @@ handshake_on_answer(struct cluster *c, uint32_t temporary, uint32_t sender,
 		    const struct cluster_event *event, struct effects *out)
 {
 	const struct bus_head *head = &event->msg->head;
-	if (sender != NODE_NONE) { /* the node is known already; only its address may be new */
+	if (sender != NODE_NONE) { /* the node is known already, but may have moved */
+		/* Our operator vouches for the node at this address, whatever its key is now. */
+		if (sender != 0 && c->nodes[temporary].invited)
+			credential_set(c, sender, &c->nodes[temporary].credential);
 		if (sender != 0)
 			set_address(c, sender, claimed_ip(event), head, out);
 		view_remove(c, temporary, out);
@@ -154,6 +156,19 @@ handshake_pass_address(struct cluster *c, uint32_t from, uint32_t to, struct eff
 	const struct bus_head ports = {.port = n->port, .pport = n->pport, .cport = n->cport};
 	if (!c->nodes[to].out_up)
 		set_address(c, to, n->ip, &ports, out);
+}
+
+void
+handshake_follow_name(struct cluster *c, uint32_t node, const char *ip, uint16_t port,
+		      struct effects *out)
+{
+	const struct node *n = &c->nodes[node], *me = view_myself(c);
+	struct bus_head ports = {.port = n->port, .pport = n->pport, .cport = n->cport};
+	if (node_has(n, NODE_NOADDR)) {
+		ports.port = port;
+		ports.cport = (uint16_t)(port + me->cport - me->port);
+	}
+	set_address(c, node, ip, &ports, out);
 }
 
 void

@@ -9,8 +9,8 @@
  * - Rule "Handshake deadline". A handshake completes within max(T, 1 s), or its node is removed.
  *   CLUSTER MEET gets at least 3.5 s while its SYN is unanswered.
  * - Rule "Source of an address". An address in our table is what its node last said of itself on a
- *   link it opened, one at which it has answered us, or one at which gossip reports it healthy
- *   (RULES.md "Address changes").
+ *   link it opened, one at which it has answered us, one at which gossip reports it healthy
+ *   (RULES.md "Address changes"), or in a replica set the one to which its listed name leads.
  */
 #pragma once
 #include <stdint.h>
@@ -34,8 +34,12 @@ uint32_t handshake_on_answer(struct cluster *c, uint32_t temporary, uint32_t sen
 /* Handles a peer that answers with another id than we expected (RULES.md "Identity"). */
 void handshake_on_wrong_id(struct cluster *c, uint32_t node, struct effects *out);
 /* Gives the address of one node to another that has answered there, unless we have a link to that
- * one. Members that have exchanged their addresses would otherwise never hear of each other. */
+ * one. Nodes that have exchanged their addresses would otherwise never hear of each other. */
 void handshake_pass_address(struct cluster *c, uint32_t from, uint32_t to, struct effects *out);
+/* Gives a node the address to which its listed name leads. A node that has lost its address has no
+ * ports either. It gets the listed one, and a bus port at the same distance as ours. */
+void handshake_follow_name(struct cluster *c, uint32_t node, const char *ip, uint16_t port,
+			   struct effects *out);
 /* Removes a node whose handshake has timed out, and returns whether it did. The index is then no
  * longer valid. */
 bool handshake_expire(struct cluster *c, uint32_t node, struct effects *out);

@@ -29,10 +29,9 @@ learn(struct cluster *c, uint32_t node, struct lcore_ports ports)
 }
 
 void
-lcore_ports_on_message(struct cluster *c, const struct received *m, struct effects *out)
+lcore_ports_on_message(struct cluster *c, const struct received *m, struct effects *)
 {
 	struct lcore_ports ports = m->body.ports;
-	(void)out;
 	if (ports.first != 0 && ports.count > 0 && ports.first <= UINT16_MAX - ports.count)
 		learn(c, m->sender, ports);
 }

@@ -11,7 +11,6 @@
 #include "cluster/detection/failure.h"
 #include "cluster/membership/handshake.h"
 #include "cluster/membership/lcore_ports.h"
-#include "proto/base/assert.h"
 #include "proto/base/elapsed.h"
 
 static uint64_t
@@ -132,14 +131,21 @@ connect_node(struct cluster *c, uint32_t node, struct effects *out)
 	effect->number = node_has(n, NODE_PFAIL | NODE_FAIL) ? 0 : attempt;
 }
 
+/* All are 0 if there is no such link. */
+static struct link_facts
+facts_of(const struct cluster *c, bus_link link)
+{
+	const struct cluster_facts *facts = c->facts;
+	struct link_facts found;
+	if (link == 0 || facts->link == NULL || !facts->link(facts->link_owner, link, &found))
+		return (struct link_facts){};
+	return found;
+}
+
 static uint64_t
 queued_bytes(const struct cluster *c, bus_link link)
 {
-	const struct cluster_facts *facts = c->facts;
-	struct link_facts queue;
-	if (link == 0 || facts->link == NULL || !facts->link(facts->link_owner, link, &queue))
-		return 0;
-	return queue.buffer_used;
+	return facts_of(c, link).buffer_used;
 }
 
 /* An attempt that began while the peer was down would wait seconds for its next SYN. */
@@ -247,19 +253,21 @@ ask_on_inbound(struct cluster *c, uint32_t node, struct effects *out)
 
 /* A link older than T is stuck after T/2 without an answer (RULES.md "Reconnect"). Stock nodes keep
  * it as long as the peer's own frames arrive, so a PONG lost on a half-open connection never comes,
- * and a FAIL is never cleared. We close such a link after 2T. A mere attempt gets only T, because
- * the peer's name may have had a former address. */
+ * and a FAIL is never cleared. We close such a link after 2T, not counting the time that the PING
+ * waits behind a long message. A mere attempt gets only T, because the peer's name may have had a
+ * former address. */
 static bool
 is_stuck(const struct cluster *c, const struct node *n)
 {
 	uint64_t now = c->now_ms, timeout = c->config.node_timeout_ms;
 	if (n->out == 0 || n->ping_sent_ms == 0 || now - n->out_created_ms <= timeout)
 		return false;
+	uint64_t asked_ms = greater(n->ping_sent_ms, facts_of(c, n->out).left_ms);
 	uint64_t sign_ms =
 		n->ping_sent_ms > n->data_received_ms ? n->ping_sent_ms : n->data_received_ms;
 	bool silent = now - sign_ms > timeout / 2 + failure_stalled_ms(c, sign_ms);
 	return silent || !n->out_up || endangers_lease(c, n) ||
-	       (now - n->ping_sent_ms > 2 * timeout && now - n->out_created_ms > 2 * timeout);
+	       (elapsed(asked_ms, now) > 2 * timeout && now - n->out_created_ms > 2 * timeout);
 }
 
 /* Replication waits for a PONG to prove that the node at our primary's address is our primary. */
@@ -364,6 +372,8 @@ link_tick_node(struct cluster *c, uint32_t node, struct effects *out)
 	if (node_has(n, NODE_HANDSHAKE))
 		return true;
 	announce_resume(c, node);
+	if (n->ping_sent_ms != 0) /* its own PINGs may wait behind a long message */
+		n->data_received_ms = greater(n->data_received_ms, facts_of(c, n->in).arrived_ms);
 	if (is_stuck(c, n))
 		link_close_out(c, node, out);
 	if (c->facts->data_alive)

@@ -96,7 +96,7 @@ another_goes(const struct cluster *c, uint32_t most, const struct node *orphan)
 		int harm = harm_of_move(c, n, orphan) - harm_of_move(c, me, orphan);
 		by_id |= is_smaller;
 		by_zone |= harm < 0 || (harm == 0 && is_smaller);
-		all_heed &= zones_are_heeded_by(n);
+		all_heed &= n->kind != PEER_STOCK;
 	}
 	return all_heed ? by_zone : by_id;
 }

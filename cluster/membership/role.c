@@ -101,7 +101,7 @@ may_import_alone(const struct cluster *c, uint16_t slot, uint32_t successor)
 	if (c->importing_from[slot] == successor) /* it has ended this import */
 		return true;
 	return c->health.was_ok ? is_found && slots_is_reopened(c, slot)
-				: is_found || c->nodes[successor].two_phases;
+				: is_found || c->nodes[successor].kind == PEER_QUICK;
 }
 
 void
@@ -123,7 +123,7 @@ role_follow(struct cluster *c, uint32_t node, struct effects *out)
 	for (unsigned slot = 0; slot < SLOT_COUNT && node_is_primary(me); slot++)
 		if (may_import_alone(c, (uint16_t)slot, node))
 			slots_open(c, (uint16_t)slot, NODE_NONE, NODE_NONE);
-	if (!same_shard && position_has_term(position_own(c)))
+	if (!same_shard && position_has_generation(position_own(c)))
 		c->position.former_shard = c->facts->stamp.shard;
 	view_set_role(c, 0, true, node);
 	if (!c->consent.on)
@@ -140,11 +140,9 @@ role_follow(struct cluster *c, uint32_t node, struct effects *out)
 	announce_role(c, out, node, same_shard);
 }
 
-void
-role_lead(struct cluster *c, struct effects *out)
+static void
+begin_to_lead(struct cluster *c, struct effects *out)
 {
-	if (node_is_primary(&c->nodes[0]))
-		return;
 	view_set_role(c, 0, false, NODE_NONE);
 	c->position.is_promoted = true;
 	view_myself(c)->shard_id = c->data_shard;
@@ -153,11 +151,18 @@ role_lead(struct cluster *c, struct effects *out)
 }
 
 void
+role_lead(struct cluster *c, struct effects *out)
+{
+	if (!node_is_primary(&c->nodes[0]))
+		begin_to_lead(c, out);
+}
+
+void
 role_leave_shard(struct cluster *c, struct effects *out)
 {
-	ASSERT(node_is_replica(&c->nodes[0]));
+	ASSERT(node_is_replica(&c->nodes[0]) || c->restart.state != RESTART_DECIDED);
 	emit_add(out, EFFECT_DROP_ALL)->after = persist_number(c);
-	role_lead(c, out);
+	begin_to_lead(c, out);
 	consent_start_afresh(c);
 	c->data_shard = view_myself(c)->shard_id = view_random_id(c);
 	slots_close_all(c);

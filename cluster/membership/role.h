@@ -46,7 +46,7 @@ void role_follow(struct cluster *c, uint32_t node, struct effects *out);
 /* Makes us a primary, without slots, and begins a new replication history. It does nothing if we
  * are one. */
 void role_lead(struct cluster *c, struct effects *out);
-/* Makes us, a replica, an empty primary of a new shard. */
+/* Makes us an empty primary of a new shard. */
 void role_leave_shard(struct cluster *c, struct effects *out);
 /* Updates the sender's role from its header, by the rules above. is_answer: the frame is a PONG on
  * our outbound link. */

@@ -24,9 +24,11 @@ void
 zones_follow_config(struct cluster *c)
 {
 	struct node *me = view_myself(c);
-	if (!set_zone(c, me, c->config.zone) && me->priority == c->config.priority)
+	if (!set_zone(c, me, c->config.zone) && me->priority == c->config.priority &&
+	    me->is_unlisted == c->config.is_unlisted)
 		return;
 	me->priority = c->config.priority;
+	me->is_unlisted = c->config.is_unlisted;
 	c->zones.is_plain = me->zone_name[strspn(me->zone_name, PLAIN_CHARACTERS)] == 0;
 	c->broadcast = PONG_TO_ALL;
 }
@@ -41,20 +43,13 @@ zones_on_heartbeat(struct cluster *c, uint32_t sender, const struct bus_ping *pi
 		n->ping_pending |= zones_are_sent_to(c, n);
 }
 
-/* Stock nodes leave that field of the header 0. */
-bool
-zones_are_heeded_by(const struct node *n)
-{
-	return n->history != 0;
-}
-
 /* Redis and older Valkey log each extension that they do not know, and only its own zone tells
  * Valkey 9.1 from them. It writes our zone to its nodes.conf without quoting. */
 bool
 zones_are_sent_to(const struct cluster *c, const struct node *n)
 {
 	return c->nodes[0].zone.digest != 0 &&
-	       (zones_are_heeded_by(n) || (n->zone.digest != 0 && c->zones.is_plain));
+	       (n->kind != PEER_STOCK || (n->zone.digest != 0 && c->zones.is_plain));
 }
 
 bool
@@ -64,7 +59,7 @@ zones_are_same(const struct node *a, const struct node *b)
 }
 
 static bool
-is_member(const struct cluster *c, const struct node *n)
+is_in_shard_with_slots(const struct cluster *c, const struct node *n)
 {
 	return n->in_use && node_votes(n->primary != NODE_NONE ? &c->nodes[n->primary] : n);
 }
@@ -79,7 +74,7 @@ count_voters(struct cluster *c)
 	for (uint32_t i = 0; i < size / 2; i++) {
 		struct node *n = &c->nodes[i];
 		n->zone = (struct node_zone){.digest = n->zone.digest, .first = i};
-		if (n->zone.digest == 0 || !is_member(c, n))
+		if (n->zone.digest == 0 || !is_in_shard_with_slots(c, n))
 			continue;
 		uint64_t at = n->zone.digest % size;
 		while (firsts[at] != 0 && !zones_are_same(n, &c->nodes[firsts[at] - 1]))
@@ -135,7 +130,7 @@ zones_count(struct cluster *c, struct effects *out)
 	count_successors(c);
 	z->critical = z->dependent_shards = 0;
 	for (const struct node *n = c->nodes; n < c->nodes + c->high; n++) {
-		if (!is_member(c, n))
+		if (!is_in_shard_with_slots(c, n))
 			continue;
 		z->critical += needs_quorum && c->voter_count - n->zone.voters < view_quorum(c);
 		z->dependent_shards += node_votes(n) && depends_on_a_zone(c, n);

@@ -36,4 +36,6 @@ void last_slot_settle(struct cluster *c, uint32_t node, const struct taking *tak
 void last_slot_on_head(struct cluster *c, uint32_t sender, const struct bus_head *head);
 void update_send(struct cluster *c, uint32_t sender, const struct bus_head *head,
 		 struct effects *out);
+/* Takes the word of a primary itself on the slots that only a third node has said are its own. */
+void update_check_hearsay(struct cluster *c, uint32_t owner, const struct slot_bitmap *claimed);
 void update_ask_source(struct cluster *c, uint16_t slot, uint32_t source);

@@ -34,7 +34,7 @@ awaits_primary(const struct cluster *c)
 
 /* A successor may have taken other slots while we were down, and cannot serve them without us. */
 static bool
-awaits_members(const struct cluster *c)
+awaits_replicas(const struct cluster *c)
 {
 	if (!c->consent.on || c->health.was_ok)
 		return false;
@@ -58,7 +58,7 @@ slots_leave_empty_shard(struct cluster *c, struct effects *out)
 		return;
 	uint32_t node = view_find(c, &c->succession.leaves_for), mine = view_my_primary(c);
 	bool is_empty = mine != NODE_NONE && !node_votes(&c->nodes[mine]);
-	if (is_empty && (mine == 0 ? awaits_members(c) : awaits_primary(c)))
+	if (is_empty && (mine == 0 ? awaits_replicas(c) : awaits_primary(c)))
 		return;
 	c->succession.leaves_for = (struct node_id){0};
 	if (mine == 0 && node != NODE_NONE && !node_votes(&c->nodes[node]))
@@ -132,7 +132,7 @@ last_slot_settle(struct cluster *c, uint32_t node, const struct taking *taking, 
 			return;
 		}
 	}
-	if (all_lost && follow && mine == 0 && !view_same_shard(c, 0, node) && awaits_members(c)) {
+	if (all_lost && follow && mine == 0 && !view_same_shard(c, 0, node) && awaits_replicas(c)) {
 		c->succession.leaves_for = c->nodes[node].id;
 		follow = false;
 	}

@@ -302,6 +302,8 @@ slots_on_head(struct cluster *c, uint32_t sender, const struct bus_head *head, s
 		return;
 	note_awareness(c, sender, &head->slots);
 	last_slot_on_head(c, sender, head);
+	if (c->slot_flags.hearsay_of != 0 && primary == sender)
+		update_check_hearsay(c, sender, &head->slots);
 	const struct node *claimant = &c->nodes[primary];
 	if (memcmp(&claimant->slots, &head->slots, sizeof(head->slots)) == 0 &&
 	    !has_unclaimed_slots(c, claimant))

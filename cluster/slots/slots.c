@@ -50,6 +50,7 @@ void
 slots_on_new_owner(struct cluster *c, unsigned slot)
 {
 	slot_bitmap_set(&c->slot_flags.not_claiming, slot, false);
+	slot_bitmap_set(&c->slot_flags.hearsay, slot, false);
 }
 
 void
@@ -103,10 +104,9 @@ slots_may_have_come(const struct cluster *c, uint16_t slot)
 }
 
 void
-slots_assign(struct cluster *c, uint16_t slot, uint32_t node, struct effects *out)
+slots_assign(struct cluster *c, uint16_t slot, uint32_t node, struct effects *)
 {
 	bool imports = c->importing_from[slot] != NODE_NONE;
-	(void)out;
 	if (c->owner[slot] == node && !(node == 0 && imports))
 		/* redis-cli tells every primary, but most know it from the new owner. */
 		return;

@@ -48,7 +48,9 @@ struct slot_flags {                      /* only this folder reads and writes th
 	struct slot_bitmap unconfirmed;   /* their import ends if the source stops claiming them */
 	struct slot_bitmap exported;      /* SETSLOT or a synchronous job has given them away */
 	struct slot_bitmap leftover;      /* they are open only because we had keys of them */
-	bool any_not_claiming;            /* a bit of not_claiming may be set */
+	struct slot_bitmap hearsay; /* only a third node has said that they have left our shard */
+	uint32_t hearsay_of;        /* our primary then; 0: no bit of hearsay is set */
+	bool any_not_claiming;      /* a bit of not_claiming may be set */
 	uint64_t imported_ms, unconfirmed_ms; /* when the last slot of our shard became so */
 };
 

@@ -93,8 +93,9 @@ bool
 succession_is_ours(const struct cluster *c, uint32_t sender, const struct bus_head *head)
 {
 	bool is_replaced = !head->state_ok || head->config_epoch == c->succession.won_epoch;
-	return !c->consent.on && c->health.ok && is_replaced && c->nodes[sender].two_phases &&
-	       view_same_shard(c, 0, sender) && claims_our_slots(c, head);
+	return !c->consent.on && c->health.ok && is_replaced &&
+	       c->nodes[sender].kind == PEER_QUICK && view_same_shard(c, 0, sender) &&
+	       claims_our_slots(c, head);
 }
 
 /* Stock settles a collision in the 2 s before it serves. We settle none until we know that we stay

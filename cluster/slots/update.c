@@ -1,6 +1,7 @@
 /* cluster/slots/update.c - sends and takes UPDATE, and ends the imports that a source confirms. */
 #include "cluster/core/emit.h"
 #include "cluster/core/epoch.h"
+#include "cluster/detection/failure.h"
 #include "cluster/membership/role.h"
 #include "cluster/slots/internal.h"
 
@@ -23,13 +24,13 @@ ties_with_replaced(const struct cluster *c, uint32_t owner, const struct bus_hea
 	return false;
 }
 
-/* Our replica shows our epoch, which may exceed that of the node to which a slot has gone. If it
- * were elected with that view, the owner would delete the slot's keys. After our start, the stale
- * view can be ours, because nodes.conf may lack the last slot that has come. */
+/* A replica shows its primary's epoch, which may exceed that of the node to which a slot has gone.
+ * If it were elected with that view, it would take the slot back without its keys. After our start,
+ * the stale view can be ours, because nodes.conf may lack the last slot that has come. */
 static bool
-corrects_own_replica(const struct cluster *c, uint32_t sender, uint32_t owner)
+corrects_replica(const struct cluster *c, uint32_t sender, uint32_t owner)
 {
-	return c->nodes[sender].primary == 0 && !view_same_shard(c, 0, owner) &&
+	return c->nodes[sender].primary != NODE_NONE && !view_same_shard(c, sender, owner) &&
 	       c->restart.state == RESTART_DECIDED && !c->nodes[owner].is_unheard;
 }
 
@@ -38,7 +39,7 @@ shows_stale_slot(const struct cluster *c, uint32_t sender, const struct bus_head
 		 uint32_t owner)
 {
 	return c->nodes[owner].config_epoch > head->config_epoch ||
-	       corrects_own_replica(c, sender, owner) || ties_with_replaced(c, owner, head);
+	       corrects_replica(c, sender, owner) || ties_with_replaced(c, owner, head);
 }
 
 /* See RULES.md "UPDATE to a stale node". As in Redis 7.0, replicas get it too. */
@@ -156,25 +157,62 @@ recall_export(struct cluster *c, uint32_t node, const struct bus_update *update,
 	return UPDATE_TAKEN;
 }
 
-/* A replica that has missed a move may know the new owner's epoch already. It believes its primary
- * about the slots which that has stopped claiming. */
+/* A third member may have missed a move to our primary. An owner that we hear speaks for itself. */
+static bool
+may_speak_for(const struct cluster *c, uint32_t sender, const struct node *owner)
+{
+	return sender == c->nodes[0].primary || owner->is_unheard || failure_is_silent(c, owner);
+}
+
+/* A replica that has missed a move may know the new owner's epoch already. It gives up the slots
+ * that its primary has stopped claiming, or has claimed with a smaller epoch. */
 static enum update_refusal
-learn_departures(struct cluster *c, uint32_t node, const struct bus_update *update,
+learn_departures(struct cluster *c, uint32_t sender, uint32_t node, const struct bus_update *update,
 		 struct effects *out)
 {
 	uint32_t primary = c->nodes[0].primary;
 	struct taking taking = {.imports = slots_has_open_import(c)};
-	if (!node_is_primary(&c->nodes[node]) || view_same_shard(c, 0, node))
+	if (!node_is_primary(&c->nodes[node]) || view_same_shard(c, 0, node) ||
+	    !may_speak_for(c, sender, &c->nodes[node]))
 		return UPDATE_NOTHING_NEW;
-	for (uint16_t slot = 0; slot < SLOT_COUNT; slot++)
-		if (c->owner[slot] == primary && slots_is_unclaimed(c, slot) &&
-		    slot_bitmap_has(&update->slots, slot))
-			ownership_take(c, slot, node, primary, &taking);
+	bool outbids = update->config_epoch > c->nodes[primary].config_epoch;
+	for (uint16_t slot = 0; slot < SLOT_COUNT; slot++) {
+		bool is_claimed = !slots_is_unclaimed(c, slot);
+		if (c->owner[slot] != primary || (is_claimed && !outbids) ||
+		    !slot_bitmap_has(&update->slots, slot))
+			continue;
+		ownership_take(c, slot, node, primary, &taking);
+		if (is_claimed && sender != primary) {
+			slot_bitmap_set(&c->slot_flags.hearsay, slot, true);
+			c->slot_flags.hearsay_of = primary;
+		}
+	}
 	if (taking.from_mine == 0)
 		return UPDATE_NOTHING_NEW;
 	emit_trace(c, out, TRACE_UPDATE_TAKEN, node, update->config_epoch);
 	last_slot_settle(c, node, &taking, out);
 	return UPDATE_TAKEN;
+}
+
+void
+update_check_hearsay(struct cluster *c, uint32_t owner, const struct slot_bitmap *claimed)
+{
+	struct slot_flags *flags = &c->slot_flags;
+	uint32_t primary = c->nodes[0].primary;
+	if (flags->hearsay_of != primary || !node_is_primary(&c->nodes[primary]))
+		flags->hearsay = (struct slot_bitmap){};
+	for (uint16_t slot = 0; slot < SLOT_COUNT; slot++) {
+		if (!slot_bitmap_has(&flags->hearsay, slot) || c->owner[slot] != owner)
+			continue;
+		slot_bitmap_set(&flags->hearsay, slot, false);
+		if (slot_bitmap_has(claimed, slot))
+			continue;
+		view_set_owner(c, slot, primary);
+		c->slots_changed = true;
+		persist_slot(c, slot);
+	}
+	if (slots_are_none(&flags->hearsay))
+		flags->hearsay_of = 0;
 }
 
 enum update_refusal
@@ -190,8 +228,9 @@ slots_on_update(struct cluster *c, uint32_t sender, const struct bus_update *upd
 	if (update->config_epoch < n->config_epoch || node_has(n, NODE_HANDSHAKE))
 		return UPDATE_NOTHING_NEW;
 	if (update->config_epoch == n->config_epoch)
-		return sender == c->nodes[0].primary ? learn_departures(c, node, update, out)
-						     : recall_export(c, node, update, out);
+		return c->nodes[0].primary != NODE_NONE
+			       ? learn_departures(c, sender, node, update, out)
+			       : recall_export(c, node, update, out);
 	if (slots_may_be_unknown_successor(c, node, &update->slots))
 		return UPDATE_SHARD_UNKNOWN;
 	epoch_raise_node(c, node, update->config_epoch);

@@ -93,15 +93,20 @@ silence_ms(const struct cluster *c)
 	return elapsed(record_ms > role_ms ? record_ms : role_ms, c->now_ms);
 }
 
+bool
+recovery_is_starved(const struct cluster *c)
+{
+	uint64_t since_ms = c->recovery.starving_ms;
+	return since_ms != 0 && c->now_ms >= since_ms + c->config.node_timeout_ms;
+}
+
 static bool
 is_served(const struct cluster *c)
 {
-	const struct recovery *r = &c->recovery;
 	if (node_is_replica(&c->nodes[0]))
 		return c->facts->sync.unguarded ||
 		       (c->facts->sync.record_ms != 0 && silence_ms(c) < lease_ms(c));
-	return c->consent.leads &&
-	       (r->starving_ms == 0 || c->now_ms < r->starving_ms + c->config.node_timeout_ms);
+	return c->consent.leads && !recovery_is_starved(c);
 }
 
 /* Such a primary acknowledges writes without us, so being whole proves nothing. A later

@@ -57,6 +57,8 @@ void recovery_on_role(struct cluster *c);
 void recovery_on_status(struct cluster *c, const struct received *m, struct effects *out);
 /* Returns the fresh status of a node, or NULL. */
 const struct status *recovery_status_of(const struct cluster *c, const struct node_id *id);
+/* Returns whether this primary has lacked ACKs for the node timeout. */
+bool recovery_is_starved(const struct cluster *c);
 /* Returns whether CLUSTER INFO says fail for the shard's sake. That spares a primary that is the
  * only node of its shard, because scripts that create a cluster wait for ok before they add
  * replicas. */

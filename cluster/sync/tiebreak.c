@@ -189,7 +189,7 @@ locate(struct cluster *c, struct effects *out)
 		t->cursor = t->cursor + 1 < c->high ? t->cursor + 1 : 1;
 		struct node *n = &c->nodes[t->cursor];
 		uint64_t every_ms = is_located(n) ? TIEBREAK_LOCATE_MS : TIEBREAK_CHECK_MS;
-		if (n->in_use && (n->sync_replication || n->two_phases) &&
+		if (n->in_use && (n->sync_replication || n->kind == PEER_QUICK) &&
 		    c->now_ms >= n->candidate.asked_ms + every_ms &&
 		    request(c, &n->id, ARBITER_LOCATE, 0, out)) {
 			n->candidate.asked_ms = c->now_ms;

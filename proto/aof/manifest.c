@@ -2,7 +2,6 @@
 #include "proto/aof/manifest.h"
 
 #include <string.h>
-#include <strings.h>
 
 #include "proto/base/assert.h"
 #include "proto/base/number.h"
@@ -14,12 +13,6 @@
 #define FRAME_MAX (sizeof("file \"\" seq  type b\n") - 1 + NUMBER_SIZE_MAX)
 
 /* ---- parsing ---- */
-
-static bool
-is_key(struct span word, const char *key)
-{
-	return word.len == strlen(key) && strncasecmp((const char *)word.at, key, word.len) == 0;
-}
 
 static enum manifest_status
 parse_name(struct span name, struct manifest_entry *entry)
@@ -39,11 +32,11 @@ parse_pairs(const struct span *words, uint32_t count, struct manifest_entry *ent
 {
 	struct span name = {0}, seq = {0}, type = {0};
 	for (uint32_t i = 0; i + 1 < count; i += 2)
-		if (is_key(words[i], "file"))
+		if (span_equal_nocase(words[i], SPAN("file")))
 			name = words[i + 1];
-		else if (is_key(words[i], "seq"))
+		else if (span_equal_nocase(words[i], SPAN("seq")))
 			seq = words[i + 1];
-		else if (is_key(words[i], "type"))
+		else if (span_equal_nocase(words[i], SPAN("type")))
 			type = words[i + 1];
 	if (count % 2 != 0 || type.len == 0 || !number_parse(seq.at, seq.len, &entry->seq) ||
 	    entry->seq < 1 || entry->seq == INT64_MAX)

@@ -6,7 +6,6 @@
 #include "proto/aof/scanner.h"
 
 #include <string.h>
-#include <strings.h>
 
 #include "proto/base/compiler.h"
 #include "proto/base/number.h"
@@ -86,8 +85,7 @@ is_named(struct span word, struct span name)
 static bool
 is_alias(struct span word, struct span alias)
 {
-	return alias.len > 0 && word.len == alias.len &&
-	       strncasecmp((const char *)word.at, (const char *)alias.at, alias.len) == 0;
+	return alias.len > 0 && span_equal_nocase(word, alias);
 }
 
 /* Returns the kind of the command whose arguments are at the front of in. */

@@ -2,6 +2,16 @@
 #pragma once
 #include "proto/base/span.h"
 
+/* Returns the value of a digit in either case, or -1. */
+static inline int
+hex_digit(uint8_t c)
+{
+	if (c >= '0' && c <= '9')
+		return c - '0';
+	c |= 0x20;
+	return c >= 'a' && c <= 'f' ? c - 'a' + 10 : -1;
+}
+
 /* Writes 2 * bytes.len digits, without a terminating zero. */
 static inline void
 hex_encode(struct span bytes, uint8_t *text)

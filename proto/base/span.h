@@ -6,6 +6,7 @@
 #include <stddef.h>
 #include <stdint.h>
 #include <string.h>
+#include <strings.h>
 
 struct span {
 	const uint8_t *at;
@@ -26,6 +27,23 @@ static inline bool
 span_equal(struct span a, struct span b)
 {
 	return a.len == b.len && (a.len == 0 || memcmp(a.at, b.at, a.len) == 0);
+}
+
+/* Compares as strncasecmp(), which stops at a zero byte that both have. */
+static inline bool
+span_equal_nocase(struct span a, struct span b)
+{
+	return a.len == b.len &&
+	       (a.len == 0 || strncasecmp((const char *)a.at, (const char *)b.at, a.len) == 0);
+}
+
+/* Orders by bytes. If one begins with the other, the shorter one comes first. */
+static inline bool
+span_is_before(struct span a, struct span b)
+{
+	size_t common = a.len < b.len ? a.len : b.len;
+	int order = common > 0 ? memcmp(a.at, b.at, common) : 0;
+	return order != 0 ? order < 0 : a.len < b.len;
 }
 
 static inline bool

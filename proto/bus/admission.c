@@ -5,14 +5,16 @@
 #include "proto/base/bytes.h"
 #include "proto/base/hex.h"
 
-#define KNOCK_PREFIX     "pollis1knock"
-#define KNOCK_PREFIX_LEN (sizeof(KNOCK_PREFIX) - 1)
-#define PROOF_HEAD_SIZE  (BUS_KEY_SIZE + BUS_SIGNATURE_SIZE)
-#define LOGIN_HEAD_SIZE  5u
+#define KNOCK_PREFIX      "pollis1knock"
+#define KNOCK_PREFIX_LEN  (sizeof(KNOCK_PREFIX) - 1)
+#define SIGNER_PREFIX     KNOCK_PREFIX "v2"
+#define SIGNER_PREFIX_LEN (sizeof(SIGNER_PREFIX) - 1)
+#define PROOF_HEAD_SIZE   (BUS_KEY_SIZE + BUS_SIGNATURE_SIZE)
+#define LOGIN_HEAD_SIZE   5u
 
 enum login_kind { LOGIN_PASSWORD = 0, LOGIN_HASH = 1 };
 
-static_assert(KNOCK_PREFIX_LEN + (size_t)2 * BUS_KNOCK_RANDOM == NODE_ID_LEN, "a valid id");
+static_assert(SIGNER_PREFIX_LEN + (size_t)2 * BUS_KNOCK_RANDOM == NODE_ID_LEN, "a valid id");
 static_assert(BUS_PROOF_MAX <= UINT16_MAX, "each length of a login fits its field");
 
 static uint8_t *
@@ -41,8 +43,8 @@ take_into(struct span *rest, uint8_t *to, size_t len)
 struct node_id
 bus_knock_sender(const uint8_t random[BUS_KNOCK_RANDOM])
 {
-	struct node_id id = {KNOCK_PREFIX};
-	hex_encode((struct span){random, BUS_KNOCK_RANDOM}, id.bytes + KNOCK_PREFIX_LEN);
+	struct node_id id = {SIGNER_PREFIX};
+	hex_encode((struct span){random, BUS_KNOCK_RANDOM}, id.bytes + SIGNER_PREFIX_LEN);
 	return id;
 }
 
@@ -52,24 +54,41 @@ bus_is_knock_sender(const struct node_id *id)
 	return memcmp(id->bytes, KNOCK_PREFIX, KNOCK_PREFIX_LEN) == 0;
 }
 
-void
-bus_challenge_encode(const struct bus_challenge *challenge, uint8_t at[BUS_CHALLENGE_SIZE])
+bool
+bus_knocker_signs(const struct node_id *id)
+{
+	return memcmp(id->bytes, SIGNER_PREFIX, SIGNER_PREFIX_LEN) == 0;
+}
+
+size_t
+bus_challenge_encode(const struct bus_challenge *challenge, uint8_t at[BUS_CHALLENGE_MAX])
 {
 	at = put(at, challenge->random, BUS_RANDOM_SIZE);
 	at = put(at, challenge->key.bytes, BUS_KEY_SIZE);
 	at = put(at, challenge->identity, BUS_MAC_SIZE);
-	put(at, challenge->place, BUS_MAC_SIZE);
+	at = put(at, challenge->place, BUS_MAC_SIZE);
+	if (!challenge->is_signed)
+		return BUS_CHALLENGE_MIN;
+	*at = challenge->is_direct;
+	put(at + 1, challenge->signature, BUS_SIGNATURE_SIZE);
+	return BUS_CHALLENGE_MAX;
 }
 
 bool
 bus_challenge_decode(struct span payload, struct bus_challenge *out)
 {
-	if (payload.len != BUS_CHALLENGE_SIZE)
+	bool is_signed = payload.len == BUS_CHALLENGE_MAX && payload.at[BUS_CHALLENGE_MIN] <= 1;
+	if (!is_signed && payload.len != BUS_CHALLENGE_MIN)
 		return false;
+	*out = (struct bus_challenge){.is_signed = is_signed};
 	take_into(&payload, out->random, BUS_RANDOM_SIZE);
 	take_into(&payload, out->key.bytes, BUS_KEY_SIZE);
 	take_into(&payload, out->identity, BUS_MAC_SIZE);
 	take_into(&payload, out->place, BUS_MAC_SIZE);
+	if (is_signed) {
+		out->is_direct = take(&payload, 1).at[0] != 0;
+		take_into(&payload, out->signature, BUS_SIGNATURE_SIZE);
+	}
 	return true;
 }
 

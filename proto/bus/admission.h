@@ -1,13 +1,19 @@
-/* proto/bus/admission.h - the three frames with which two Pollis nodes begin a link of the bus
+/* proto/bus/admission.h - the frames with which two Pollis nodes begin a link of the bus
  * (cluster/RULES.md "Start of a link").
  *
- *     KNOCK       a PING without gossip, whose sender is "pollis1knock" and 28 random digits
- *     CHALLENGE   random[16] key[32] identity[32] place[32]
+ *     KNOCK       a PING without gossip, whose sender is "pollis1knockv2" and 26 random digits. Its
+ *                 address and bus port are those that were dialled
+ *     CHALLENGE   random[16] key[32] identity[32] place[32] | is_direct[1] signature[64]
  *     PROOF       key[32] signature[64], then any number of logins:
  *                 kind[1] user_len[2] secret_len[2] user secret
+ *     FIRST_PROOF the same, from a node that has just started. It asks for the next frame
+ *     HEARD_AT    is empty. Its header has the address and bus port at which the sender has links
+ *                 with the owner of that key, or none
  *
- * The last two are the payloads of MODULE frames, which have the sender of their KNOCK. Lengths are
- * big-endian. Nothing here computes or checks a signature.
+ * All but KNOCK are the payloads of MODULE frames, which have the sender of their KNOCK. Lengths
+ * are big-endian. Nothing here computes or checks a signature.
+ *
+ * 0.5.0 has two more digits in place of "v2". The CHALLENGE that it sends or gets ends at the bar.
  */
 #pragma once
 #include <stddef.h>
@@ -15,24 +21,14 @@
 
 #include "proto/bus/msg.h"
 
-#define BUS_KEY_SIZE       32u /* Ed25519, public or secret */
 #define BUS_SIGNATURE_SIZE 64u
 #define BUS_MAC_SIZE       32u /* HMAC-SHA-256 */
-#define BUS_KNOCK_RANDOM   14u
+#define BUS_KNOCK_RANDOM   13u
 #define BUS_RANDOM_SIZE    16u
-#define BUS_CHALLENGE_SIZE (BUS_RANDOM_SIZE + BUS_KEY_SIZE + 2 * BUS_MAC_SIZE)
+#define BUS_CHALLENGE_MIN  (BUS_RANDOM_SIZE + BUS_KEY_SIZE + 2 * BUS_MAC_SIZE)
+#define BUS_CHALLENGE_MAX  (BUS_CHALLENGE_MIN + 1 + BUS_SIGNATURE_SIZE)
 #define BUS_LOGINS_MAX     16u
 #define BUS_PROOF_MAX      32768u /* bytes, with all logins */
-
-struct bus_key {
-	uint8_t bytes[BUS_KEY_SIZE];
-};
-
-static inline bool
-bus_key_equal(const struct bus_key *a, const struct bus_key *b)
-{
-	return memcmp(a->bytes, b->bytes, BUS_KEY_SIZE) == 0;
-}
 
 struct bus_challenge {
 	uint8_t random[BUS_RANDOM_SIZE];
@@ -40,6 +36,9 @@ struct bus_challenge {
 	/* The key of both MACs is the sender's id. The second also covers the address and port at
 	 * which it has accepted the link. */
 	uint8_t identity[BUS_MAC_SIZE], place[BUS_MAC_SIZE];
+	bool is_signed; /* it has the next two fields */
+	bool is_direct; /* the address in KNOCK is the sender's own */
+	uint8_t signature[BUS_SIGNATURE_SIZE];
 };
 
 struct bus_login {
@@ -56,9 +55,12 @@ struct bus_proof {
 
 struct node_id bus_knock_sender(const uint8_t random[BUS_KNOCK_RANDOM]);
 bool bus_is_knock_sender(const struct node_id *id);
+/* Returns whether the node that has sent this KNOCK makes and reads signed challenges. */
+bool bus_knocker_signs(const struct node_id *id);
 
-void bus_challenge_encode(const struct bus_challenge *challenge, uint8_t at[BUS_CHALLENGE_SIZE]);
-/* Returns false if the payload has another length. */
+/* Returns the length. */
+size_t bus_challenge_encode(const struct bus_challenge *challenge, uint8_t at[BUS_CHALLENGE_MAX]);
+/* Returns false if the payload is malformed. */
 bool bus_challenge_decode(struct span payload, struct bus_challenge *out);
 
 /* Adds a login, whose bytes are not copied. Returns false if that would exceed a limit. */

@@ -42,8 +42,9 @@ enum {
 	HEAD_EXTENSIONS = 2214, /* how many */
 	HEAD_ZEROS = 2216,
 	HEAD_TERM = 2220,
-	HEAD_HISTORY = 2228, /* amid the zeros, of which Redis has taken from both ends */
+	HEAD_GENERATION = 2228, /* amid the zeros, of which Redis has taken from both ends */
 	HEAD_PRIORITY = 2236,
+	HEAD_UNLISTED = 2240,
 	HEAD_PPORT = 2246,
 	HEAD_CPORT = 2248,
 	HEAD_FLAGS = 2250,
@@ -105,6 +106,9 @@ enum {
 	EXT_FORGOTTEN_TTL = EXT_DATA + NODE_ID_LEN,
 	EXT_FORGOTTEN_SIZE = EXT_FORGOTTEN_TTL + 8,
 	EXT_SHARD_ID_SIZE = EXT_DATA + NODE_ID_LEN,
+	/* KEYS has a row for each gossip entry: a byte with the state, and then the key. */
+	KEYS_ROW_SIZE = 1 + BUS_KEY_SIZE,
+	KEYS_REACHED = 0x80, /* a flag in that byte */
 };
 NEXT(EXT_TYPE, EXT_LENGTH, 4);
 NEXT(EXT_ZEROS, EXT_TYPE, 2);
@@ -119,8 +123,9 @@ enum extension_type {
 	EXT_TYPE_NODENAME = 1,
 	EXT_TYPE_FORGOTTEN = 2,
 	EXT_TYPE_SHARD_ID = 3,
-	EXT_TYPE_SECRET = 4, /* of Redis; Valkey's IPv4 address for clients is shorter */
-	EXT_TYPE_ZONE = 8,   /* of Valkey 9.1 */
+	EXT_TYPE_SECRET = 4,    /* of Redis; Valkey's IPv4 address for clients is shorter */
+	EXT_TYPE_ZONE = 8,      /* of Valkey 9.1 */
+	EXT_TYPE_KEYS = 0x5001, /* ours */
 };
 
 /* Data of UPDATE, PUBLISH and MODULE. */
@@ -237,6 +242,18 @@ copy_text(void *to, const void *from, size_t size)
 	memset(at + len, 0, size - len);
 }
 
+static size_t
+extension_size(size_t data_len)
+{
+	return EXT_DATA + (data_len + EXT_UNIT - 1) / EXT_UNIT * EXT_UNIT;
+}
+
+static size_t
+keys_extension_size(const struct bus_ping *ping)
+{
+	return extension_size((size_t)ping->gossip_count * KEYS_ROW_SIZE);
+}
+
 static uint64_t
 load_opaque64(const uint8_t *at)
 {
@@ -278,8 +295,9 @@ decode_head(const uint8_t *frame, struct bus_head *head)
 {
 	head->port = load_be16(frame + HEAD_PORT);
 	head->term = load_be64(frame + HEAD_TERM);
-	head->history = load_be64(frame + HEAD_HISTORY);
-	head->priority = load_be32(frame + HEAD_PRIORITY);
+	head->generation = load_be64(frame + HEAD_GENERATION);
+	head->priority = (int32_t)load_be32(frame + HEAD_PRIORITY);
+	head->is_unlisted = frame[HEAD_UNLISTED] != 0;
 	head->pport = load_be16(frame + HEAD_PPORT);
 	head->cport = load_be16(frame + HEAD_CPORT);
 	head->flags = load_be16(frame + HEAD_FLAGS);
@@ -305,6 +323,8 @@ decode_gossip(const uint8_t *at, struct bus_gossip *entry)
 	entry->cport = load_be16(at + GOSSIP_CPORT);
 	entry->pport = load_be16(at + GOSSIP_PPORT);
 	entry->flags = load_be16(at + GOSSIP_FLAGS);
+	entry->credential = (struct credential){};
+	entry->is_reached = false;
 }
 
 static enum bus_status
@@ -335,6 +355,26 @@ decode_forgotten(struct span extension, struct bus_ping *ping)
 	return BUS_OK;
 }
 
+static enum bus_status
+decode_keys(struct span extension, struct bus_ping *ping)
+{
+	if (extension.len != keys_extension_size(ping))
+		return BUS_DROP_EXTENSION;
+	const uint8_t *row = extension.at + EXT_DATA;
+	for (unsigned i = 0; i < ping->gossip_count; i++, row += KEYS_ROW_SIZE) {
+		struct bus_gossip *entry = &ping->gossip[i];
+		uint8_t state = row[0] & (uint8_t)~KEYS_REACHED;
+		if (state > CREDENTIAL_DIRECT)
+			return BUS_DROP_EXTENSION;
+		entry->is_reached = (row[0] & KEYS_REACHED) != 0;
+		entry->credential = (struct credential){.state = state};
+		if (state >= CREDENTIAL_KEYED)
+			memcpy(entry->credential.key.bytes, row + 1, BUS_KEY_SIZE);
+	}
+	ping->extensions |= BUS_EXT_KEYS;
+	return BUS_OK;
+}
+
 /* extension includes its header, and its length is checked. A repeated name replaces the first. */
 static enum bus_status
 decode_extension(struct span extension, struct bus_ping *ping)
@@ -361,6 +401,8 @@ decode_extension(struct span extension, struct bus_ping *ping)
 		else
 			ping->skipped_extensions++;
 		return BUS_OK;
+	case EXT_TYPE_KEYS:
+		return decode_keys(extension, ping);
 	case EXT_TYPE_SECRET:
 		if (data.len == BUS_SECRET_LEN) {
 			ping->has_secret = true;
@@ -531,8 +573,7 @@ bus_decode(struct span frame, struct bus_gossip *gossip, struct bus_msg *out)
 static size_t
 name_extension_size(const char name[BUS_NAME_MAX])
 {
-	size_t with_zero = strnlen(name, BUS_NAME_MAX - 1) + 1;
-	return EXT_DATA + (with_zero + EXT_UNIT - 1) / EXT_UNIT * EXT_UNIT;
+	return extension_size(strnlen(name, BUS_NAME_MAX - 1) + 1);
 }
 
 static size_t
@@ -548,6 +589,8 @@ ping_size(const struct bus_ping *ping)
 		size += name_extension_size(ping->zone);
 	if ((ping->extensions & BUS_EXT_SHARD_ID) != 0)
 		size += EXT_SHARD_ID_SIZE;
+	if ((ping->extensions & BUS_EXT_KEYS) != 0)
+		size += keys_extension_size(ping);
 	return size;
 }
 
@@ -601,8 +644,9 @@ encode_head(const struct bus_head *head, uint32_t len, uint8_t *at)
 	copy_text(at + HEAD_MY_IP, head->my_ip, BUS_IP_LEN);
 	memset(at + HEAD_EXTENSIONS, 0, HEAD_PPORT - HEAD_EXTENSIONS);
 	store_be64(at + HEAD_TERM, head->term);
-	store_be64(at + HEAD_HISTORY, head->history);
-	store_be32(at + HEAD_PRIORITY, head->priority);
+	store_be64(at + HEAD_GENERATION, head->generation);
+	store_be32(at + HEAD_PRIORITY, (uint32_t)head->priority);
+	at[HEAD_UNLISTED] = head->is_unlisted;
 	store_be16(at + HEAD_PPORT, head->pport);
 	store_be16(at + HEAD_CPORT, head->cport);
 	store_be16(at + HEAD_FLAGS, head->flags);
@@ -644,6 +688,21 @@ encode_name(enum extension_type type, const char name[BUS_NAME_MAX], uint8_t *at
 	return at + size;
 }
 
+/* Returns the end. */
+static uint8_t *
+encode_keys(const struct bus_ping *ping, uint8_t *at)
+{
+	uint8_t *end = at + keys_extension_size(ping);
+	uint8_t *row = encode_extension_head(EXT_TYPE_KEYS, (size_t)(end - at), at);
+	for (unsigned i = 0; i < ping->gossip_count; i++, row += KEYS_ROW_SIZE) {
+		const struct bus_gossip *entry = &ping->gossip[i];
+		row[0] = entry->credential.state | (entry->is_reached ? KEYS_REACHED : 0);
+		memcpy(row + 1, entry->credential.key.bytes, BUS_KEY_SIZE);
+	}
+	memset(row, 0, (size_t)(end - row));
+	return end;
+}
+
 static void
 encode_ping(const struct bus_msg *msg, uint8_t *frame)
 {
@@ -664,6 +723,10 @@ encode_ping(const struct bus_msg *msg, uint8_t *frame)
 	}
 	if ((ping->extensions & BUS_EXT_ZONE) != 0) {
 		at = encode_name(EXT_TYPE_ZONE, ping->zone, at);
+		count++;
+	}
+	if ((ping->extensions & BUS_EXT_KEYS) != 0) {
+		at = encode_keys(ping, at);
 		count++;
 	}
 	for (unsigned i = 0; i < ping->forgotten_count; i++, at += EXT_FORGOTTEN_SIZE) {

@@ -6,7 +6,7 @@
  *
  * - A frame that bus_decode() accepts encodes back to the same bytes if it was written as stock
  *   nodes write it: padding and reserved bytes 0, extensions in the order HOSTNAME, NODENAME,
- *   ZONE, FORGOTTEN, SHARDID. Extensions that bus_ping counts as skipped are left out. Every
+ *   ZONE, KEYS, FORGOTTEN, SHARDID. Extensions that bus_ping counts as skipped are left out. Every
  *   encoded value decodes to the same value.
  * - Nothing is read outside the frame, whatever lengths it claims.
  *

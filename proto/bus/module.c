@@ -10,7 +10,7 @@
 #define BYTES(member)   {MODULE_FIELD_BYTES, SIZE_OF(member), offsetof(struct module_msg, member)}
 #define TEXT(member)    {MODULE_FIELD_TEXT, 0, offsetof(struct module_msg, member)}
 
-#define BEAT    NUMBER(beat.term), NUMBER(beat.sent_ms), NUMBER(beat.timeout_ms)
+#define BEAT    NUMBER(beat.series), NUMBER(beat.sent_ms), NUMBER(beat.timeout_ms)
 #define REQUEST NUMBER(arbiter.verb), NUMBER(arbiter.number)
 #define WITNESS NUMBER(witness.number), NUMBER(witness.position_epoch), \
 		NUMBER(witness.position_offset), NUMBER(witness.whole), TEXT(witness.roster)

@@ -42,14 +42,16 @@ enum module_type {
 	MODULE_LEASE = 17,           /* asked_ms */
 	MODULE_ARBITER_REQUEST = 18, /* arbiter.verb, arbiter.number */
 	MODULE_ARBITER_ANSWER = 19,  /* arbiter */
-	/* These two begin a link, and have their own codec (admission.h). */
+	/* These begin a link, and have their own codec (admission.h). */
 	MODULE_CHALLENGE = 20,
 	MODULE_PROOF = 21,
+	MODULE_FIRST_PROOF = 22,
+	MODULE_HEARD_AT = 23,
 	MODULE_TYPE_COUNT,
 };
 
 struct beat {             /* an answer repeats it (cluster/detection/detector.h) */
-	uint64_t term;    /* 0: the receiver must not suspect the sender */
+	uint64_t series;  /* 0: the receiver must not suspect the sender */
 	uint64_t sent_ms; /* by the clock of the node that asks */
 	uint64_t timeout_ms;
 };

@@ -17,6 +17,7 @@
 
 #include "proto/base/limits.h"
 #include "proto/base/span.h"
+#include "proto/bus/key.h"
 
 #define NODE_ID_LEN       40   /* lowercase hexadecimal, no zero */
 #define BUS_IP_LEN        46   /* INET6_ADDRSTRLEN, NUL-padded */
@@ -118,10 +119,10 @@ enum bus_message_flag {
 	BUS_REPLICA_SET = 0x0100,   /* in a MEET: the sender has the directive replica-set */
 	BUS_NO_OPEN_SLOTS = 0x0200, /* see cluster/slots/stale_marks.h */
 
-	BUS_CLAIMING = 0x0400,   /* the sender has a claim under way (cluster/slots/grant_note.h) */
-	BUS_FAILBACK = 0x0800,   /* the sender announces a failback (cluster/election/failback.h) */
-	BUS_REVOCABLE = 0x1000,  /* the sender has a revocable claim (cluster/slots/acquire.h) */
-	BUS_TERMS = 0x2000,      /* with BUS_SYNC_REPLICATION; only 0.4.0 reads it */
+	BUS_CLAIMING = 0x0400,  /* the sender has a claim under way (cluster/slots/grant_note.h) */
+	BUS_FAILBACK = 0x0800,  /* the sender announces a failback (cluster/election/failback.h) */
+	BUS_REVOCABLE = 0x1000, /* the sender has a revocable claim (cluster/slots/acquire.h) */
+	/* 0.5.0 sets 0x2000 together with BUS_SYNC_REPLICATION, and nobody reads it. */
 	BUS_TWO_PHASES = 0x4000, /* the sender gives late votes, and accepts claims */
 	BUS_STANDS = 0x8000,     /* it may yet replace its primary */
 };                               /* first mflags byte */
@@ -137,9 +138,10 @@ struct bus_head {
 	uint64_t current_epoch;
 	uint64_t config_epoch; /* a replica sends its primary's */
 	uint64_t offset;       /* bytes of the replication stream */
-	uint64_t history;  /* ours, in bytes that stock leaves 0 (cluster/election/position.h) */
-	uint64_t term;     /* likewise (cluster/sync/term.h); a replica sends its primary's */
-	uint32_t priority; /* likewise: cluster-replica-priority */
+	uint64_t generation; /* ours, in bytes that stock leaves 0 (cluster/election/position.h) */
+	uint64_t term;       /* likewise (cluster/sync/term.h); a replica sends its primary's */
+	int32_t priority; /* likewise: cluster-replica-priority; negative only in a replica set */
+	bool is_unlisted; /* likewise: replica-announced no, in a replica set */
 	struct node_id sender;
 	struct node_id replica_of; /* all zero: the sender is a primary */
 	char my_ip[BUS_IP_LEN];    /* empty: take the peer address of the connection */
@@ -154,6 +156,9 @@ struct bus_gossip {
 	char ip[BUS_IP_LEN];
 	uint16_t port, cport, pport;
 	uint16_t flags;
+	/* These are sent only with BUS_EXT_KEYS. */
+	struct credential credential;
+	bool is_reached; /* the sender's link to this node is up */
 };
 
 struct bus_forgotten {
@@ -168,6 +173,7 @@ enum bus_extension {
 	BUS_EXT_FORGOTTEN = 4, /* ignored by bus_encode(), which uses forgotten_count */
 	BUS_EXT_SHARD_ID = 8,
 	BUS_EXT_ZONE = 16,
+	BUS_EXT_KEYS = 32, /* its values are in the gossip entries */
 };
 
 struct bus_ping { /* PING, PONG and MEET */

@@ -36,7 +36,7 @@ static void
 set_phase(struct cc *cc, enum cc_phase phase)
 {
 	DASSERT(phase != CC_RECOVERY || cc->phase == CC_OPEN);
-	cc->phase = (uint8_t)phase;
+	cc->phase = phase;
 }
 
 /* Duplicates, and bytes towards the next segment of congestion avoidance, count from here. */

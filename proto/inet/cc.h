@@ -28,14 +28,14 @@
 #define CC_CWND_MAX         (1u << 30)
 #define CC_QUEUE_US         50000 /* above Linux's usual delay of an ACK, 40 ms */
 
-enum cc_phase { CC_OPEN, CC_RECOVERY, CC_LOSS };
+enum cc_phase : uint8_t { CC_OPEN, CC_RECOVERY, CC_LOSS };
 
 struct cc {
 	uint32_t cwnd;
 	uint32_t ssthresh;
 	uint32_t credit; /* bytes acknowledged since cwnd last grew in congestion avoidance */
 	tcp_seq recover; /* SND.NXT when the loss was noticed; what lies before it is one event */
-	uint8_t phase;   /* enum cc_phase */
+	enum cc_phase phase;
 	uint8_t duplicates;
 	uint16_t mss;
 	uint32_t undo_cwnd, undo_ssthresh; /* before the loss was noticed; 0: no way back */

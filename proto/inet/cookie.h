@@ -34,7 +34,6 @@ enum cookie_verdict {
 	COOKIE_GOOD,
 	COOKIE_STALE,  /* one of ours, too old */
 	COOKIE_FORGED, /* not one of ours */
-	COOKIE_VERDICT_COUNT,
 };
 
 /* Fills *answer with the SYN-ACK for syn. */

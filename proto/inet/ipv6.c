@@ -231,7 +231,6 @@ ipv6_parse(const struct packet_host *host, const uint8_t *frame, uint16_t len, u
 		return PACKET_DROP_IP_DEST;
 	out->source = source;
 	out->segment.ecn = ip[1] >> 4 & 3u;
-	out->l3_offset = ETHER_SIZE;
 	out->router_alert = false;
 	struct walk w = {.frame = frame,
 			 .len = len < end ? len : end,

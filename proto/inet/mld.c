@@ -3,7 +3,6 @@
 
 #include "proto/base/bytes.h"
 #include "proto/base/elapsed.h"
-#include "proto/inet/bounds.h"
 #include "proto/inet/icmpv6.h"
 
 #define GROUPS_MAX    2

@@ -38,7 +38,7 @@ list_add(struct neighbour_cache *cache, struct neighbour *entry, enum neighbour_
 {
 	struct neighbour_list *list = &cache->lists[name];
 	uint32_t index = neighbour_index(cache, entry);
-	entry->list = (uint8_t)name;
+	entry->list = name;
 	entry->earlier = list->last;
 	entry->later = NEIGHBOUR_NONE;
 	if (list->last == NEIGHBOUR_NONE)
@@ -102,7 +102,7 @@ set_state(struct neighbour_cache *cache, struct neighbour *entry, enum neighbour
 		move_to_end(cache, entry, NEIGHBOURS_UNUSED);
 	else if (entry->state == NEIGHBOUR_PENDING)
 		move_to_end(cache, entry, NEIGHBOURS_USED);
-	entry->state = (uint8_t)state;
+	entry->state = state;
 }
 
 /* ---- entries ---- */
@@ -252,7 +252,7 @@ use(struct neighbour_cache *cache, struct neighbour *entry, uint64_t now_us,
 {
 	if (entry->state == NEIGHBOUR_REACHABLE && now_us >= entry->next_at_us)
 		become_stale(cache, entry, now_us);
-	switch ((enum neighbour_state)entry->state) {
+	switch (entry->state) {
 	case NEIGHBOUR_REACHABLE:
 		return NEIGHBOUR_KNOWN;
 	case NEIGHBOUR_STALE:

@@ -34,7 +34,7 @@
 #define NEIGHBOUR_NONE         UINT32_MAX
 #define NEIGHBOUR_MUTE_US      UINT64_C(40000000) /* a spanning tree blocks a new link for 30 s */
 
-enum neighbour_state {
+enum neighbour_state : uint8_t {
 	NEIGHBOUR_FREE,
 	NEIGHBOUR_PENDING,
 	NEIGHBOUR_REACHABLE,
@@ -42,7 +42,7 @@ enum neighbour_state {
 	NEIGHBOUR_FAILED,
 };
 
-enum neighbour_list_name {
+enum neighbour_list_name : uint8_t {
 	NEIGHBOURS_PENDING, /* in the order of next_at_us */
 	NEIGHBOURS_USED,    /* known, and wanted by a packet; the longest unused first */
 	NEIGHBOURS_UNUSED,  /* FAILED, or known only because they have asked for us */
@@ -52,8 +52,8 @@ enum neighbour_list_name {
 struct neighbour {
 	struct address address;
 	uint8_t mac[MAC_SIZE];
-	uint8_t state;    /* enum neighbour_state; written by set_state() only */
-	uint8_t list;     /* enum neighbour_list_name */
+	enum neighbour_state state; /* written by set_state() only */
+	enum neighbour_list_name list;
 	uint8_t requests; /* sent and unanswered */
 	bool was_doubted;
 	/* These are indexes of entries, or NEIGHBOUR_NONE. */

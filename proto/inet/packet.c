@@ -186,7 +186,6 @@ parse_ipv4(const struct input *in, struct packet *out)
 	}
 	out->source = address_from_ipv4(source);
 	out->segment.ecn = ip[1] & 3u;
-	out->l3_offset = ETHER_SIZE;
 	out->l4_offset = (uint16_t)(ETHER_SIZE + header);
 	uint32_t l4_len = length - header;
 	if ((load_be16(ip + 6) & (IP_MORE_FRAGMENTS | IP_OFFSET)) != 0)
@@ -269,7 +268,10 @@ packet_parse(const struct packet_host *host, const uint8_t *frame, uint16_t len,
 	out->link_broadcast = (frame[0] & 1) != 0;
 	if (!out->link_broadcast && !is_mac(frame, &host->mac))
 		return rare(PACKET_DROP_ETHER_DEST);
-	memcpy(out->source_mac.bytes, frame + 6, sizeof(out->source_mac.bytes));
+	/* FORTIFY would check a copy into the caller's array at run time. */
+	struct ether_address source;
+	memcpy(source.bytes, frame + 6, sizeof(source.bytes));
+	out->source_mac = source;
 	const struct input in = {
 		.host = host, .frame = frame, .len = len, .total = total, .vouched = vouched};
 	uint16_t type = load_be16(frame + 12);

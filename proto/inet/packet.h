@@ -66,8 +66,8 @@ struct packet {
 	bool router_alert;   /* IPv6 only: it has that hop-by-hop option */
 	struct address source;
 	uint16_t source_port, destination_port;
-	uint16_t l3_offset, l4_offset; /* from the frame's first byte */
-	uint16_t payload_offset;       /* TCP payload, ICMP message, or fragment data */
+	uint16_t l4_offset;      /* from the frame's first byte */
+	uint16_t payload_offset; /* TCP payload, ICMP message, or fragment data */
 	uint16_t payload_len;
 	struct tcp_segment segment; /* PACKET_TCP; options only looked at when there are any */
 	union {

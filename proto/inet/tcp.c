@@ -31,7 +31,7 @@ void
 tcp_set_state(struct tcp *t, enum tcp_state state)
 {
 	ASSERT(state == TCP_CLOSED || (moves[t->state] & MOVE(state)) != 0);
-	t->state = (uint8_t)state;
+	t->state = state;
 }
 
 void
@@ -170,10 +170,9 @@ tcp_set_prompt(struct tcp *t)
 /* ---- closing ---- */
 
 void
-tcp_close(struct tcp *t, uint64_t now_us)
+tcp_close(struct tcp *t, uint64_t)
 {
-	(void)now_us;
-	switch ((enum tcp_state)t->state) {
+	switch (t->state) {
 	case TCP_SYN_RECEIVED: /* moves on when the handshake is complete */
 		t->marks |= TCP_MARK_CLOSING;
 		break;

@@ -47,7 +47,7 @@ enum tcp_ecn {
 	TCP_ECN_MARKED
 }; /* RFC 3168 5 */
 
-enum tcp_state {
+enum tcp_state : uint8_t {
 	TCP_CLOSED, /* LISTEN is the caller's: a port with no connection behind it */
 	TCP_SYN_SENT,
 	TCP_SYN_RECEIVED,
@@ -104,6 +104,13 @@ struct tcp_segment { /* a checked header, host order; the payload stays where it
 	uint8_t ecn;   /* enum tcp_ecn: two bits of the IP header */
 	struct tcp_options options;
 };
+
+/* Returns how many sequence numbers the segment takes up. */
+static inline uint32_t
+tcp_segment_length(const struct tcp_segment *s)
+{
+	return s->payload_len + ((s->flags & TCP_SYN) != 0) + ((s->flags & TCP_FIN) != 0);
+}
 
 enum tcp_event {
 	TCP_EVENT_ESTABLISHED = 1, /* handshake complete */

@@ -8,7 +8,6 @@
  *
  * Only for peers that have neither timestamps (RFC 3522 tells sooner) nor SACK (RFC 2883, 8985).
  */
-#include "proto/base/assert.h"
 #include "proto/inet/tcp_internal.h"
 
 #define FRTO_SEGMENTS 2u /* new ones that ask */

@@ -182,12 +182,6 @@ input_syn_sent(struct tcp *t, const struct tcp_segment *s, uint64_t now_us, stru
 
 /* ---- 3.10.7.4 ---- */
 
-static uint32_t
-length_of(const struct tcp_segment *s)
-{
-	return s->payload_len + ((s->flags & TCP_SYN) != 0) + ((s->flags & TCP_FIN) != 0);
-}
-
 /* First: is any of it in the window? This accepts more than the RFC's table at two points. A
  * segment at RCV.NXT is accepted even if the window is closed, because a probe's ACK and window
  * matter (3.10.7.4, "special allowance"). And an empty segment may be at the right edge, as a peer
@@ -195,7 +189,7 @@ length_of(const struct tcp_segment *s)
 static bool
 is_acceptable(const struct tcp *t, const struct tcp_segment *s)
 {
-	uint32_t len = length_of(s);
+	uint32_t len = tcp_segment_length(s);
 	if (len == 0)
 		return seq_le(t->rcv_nxt, s->seq) && seq_le(s->seq, t->rcv_edge);
 	return s->seq == t->rcv_nxt ||
@@ -297,7 +291,7 @@ input_ack_syn_received(struct tcp *t, const struct tcp_segment *s, uint64_t now_
 static bool
 is_duplicate_ack(const struct tcp *t, const struct tcp_segment *s)
 {
-	return s->ack == t->snd_una && t->snd_una != t->snd_nxt && length_of(s) == 0 &&
+	return s->ack == t->snd_una && t->snd_una != t->snd_nxt && tcp_segment_length(s) == 0 &&
 	       (uint32_t)s->window << t->snd_wscale == t->snd_wnd;
 }
 
@@ -541,7 +535,7 @@ ends_from_before_fin(struct tcp *t, const struct tcp_segment *s, uint64_t now_us
 		     struct tcp_accept *out)
 {
 	bool had_fin = t->state == TCP_CLOSING || t->state == TCP_LAST_ACK;
-	if (!had_fin || s->seq + 1 != t->rcv_nxt || length_of(s) != 0 ||
+	if (!had_fin || s->seq + 1 != t->rcv_nxt || tcp_segment_length(s) != 0 ||
 	    (s->flags & (TCP_ACK | TCP_RST)) != TCP_ACK || check_ack(t, s, now_us) != TCP_KEPT)
 		return false;
 	input_ack(t, s, now_us, out);
@@ -587,7 +581,7 @@ tcp_input(struct tcp *t, const struct tcp_segment *s, uint64_t now_us, struct tc
 		input_predicted(t, s, now_us, out);
 		return TCP_KEPT;
 	}
-	switch ((enum tcp_state)t->state) {
+	switch (t->state) {
 	case TCP_CLOSED:
 		return TCP_DROP_CLOSED;
 	case TCP_SYN_SENT:

@@ -12,7 +12,8 @@
  * order. Retransmissions that are lost are found the same way, so that few losses wait for the
  * timeout.
  */
-#include "proto/base/assert.h"
+#include <stdcountof.h>
+
 #include "proto/base/elapsed.h"
 #include "proto/inet/tcp_internal.h"
 
@@ -345,7 +346,7 @@ static uint32_t
 plateau_below(uint32_t size)
 {
 	static const uint16_t plateaus[] = {32000, 17914, 8166, 4352, 2002, 1492, 1006};
-	for (unsigned i = 0; i < sizeof(plateaus) / sizeof(plateaus[0]); i++)
+	for (unsigned i = 0; i < countof(plateaus); i++)
 		if (plateaus[i] < size)
 			return plateaus[i];
 	return TCP_MTU_FLOOR;

@@ -2,7 +2,6 @@
  * arrived out of order (RFC 2018 4), and once what arrived twice (RFC 2883 4). */
 #include "proto/inet/tcp_recovery.h"
 
-#include "proto/base/assert.h"
 #include "proto/inet/tcp_internal.h"
 
 #define SACK_HEAD_SIZE  4

@@ -98,10 +98,10 @@ enum tcp_ecn_mark {
 
 struct tcp {
 	/* What every arriving segment needs. */
-	uint8_t state;    /* enum tcp_state; written by tcp_set_state() only */
-	uint8_t pending;  /* enum tcp_pending */
-	uint16_t marks;   /* enum tcp_mark */
-	uint8_t dup_acks; /* duplicate ACKs pending for out-of-order segments */
+	enum tcp_state state; /* written by tcp_set_state() only */
+	uint8_t pending;      /* enum tcp_pending */
+	uint16_t marks;       /* enum tcp_mark */
+	uint8_t dup_acks;     /* duplicate ACKs pending for out-of-order segments */
 	/* RACK's reordering window in quarters of a round trip; 0: nothing ever came out of
 	 * order. */
 	uint8_t reorder_mult;

@@ -5,13 +5,6 @@
 #include "proto/inet/bounds.h"
 #include "proto/inet/tcp_state.h"
 
-/* Sequence numbers a segment takes up. */
-static uint32_t
-length_of(const struct tcp_segment *s)
-{
-	return s->payload_len + ((s->flags & TCP_SYN) != 0) + ((s->flags & TCP_FIN) != 0);
-}
-
 static struct tcp_segment
 bare(tcp_seq seq, tcp_seq ack, uint8_t flags)
 {
@@ -29,7 +22,7 @@ tcp_reset_for(const struct tcp_segment *s, struct tcp_segment *reset)
 	if (s->flags & TCP_ACK)
 		*reset = bare(s->ack, 0, TCP_RST);
 	else
-		*reset = bare(0, s->seq + length_of(s), TCP_RST | TCP_ACK);
+		*reset = bare(0, s->seq + tcp_segment_length(s), TCP_RST | TCP_ACK);
 	return true;
 }
 
@@ -75,7 +68,7 @@ tcp_time_wait_input(struct tcp_time_wait *w, const struct tcp_config *config,
 							       : TCP_TIME_WAIT_DROP;
 	if ((s->flags & (TCP_SYN | TCP_ACK)) == TCP_SYN && may_reopen(w, s))
 		return TCP_TIME_WAIT_REOPEN;
-	uint32_t len = length_of(s);
+	uint32_t len = tcp_segment_length(s);
 	/* Without length it may be an ACK of an ACK: two such ends would answer each other for
 	 * ever. */
 	if (len == 0 || (s->flags & (TCP_SYN | TCP_ACK)) == 0)

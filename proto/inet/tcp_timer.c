@@ -6,7 +6,6 @@
  * without it is the persist timer (RFC 9293 3.8.6.1). Keepalive looks back at heard_at_us when it
  * fires, so that an arriving segment stores a time and moves no timer.
  */
-#include "proto/base/assert.h"
 #include "proto/base/elapsed.h"
 #include "proto/inet/tcp_internal.h"
 

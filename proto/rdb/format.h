@@ -3,10 +3,11 @@
  *     magic and version | aux ... | [select db | [resize]
  *         | { [expire] [idle or freq] type key value } ... ] ... | end | crc64
  *
- * Redis writes REDIS0010 (7.0), 0011 (7.2; Valkey to 8.1), 0012 (7.4), 0013 (8.6), 0014 (8.8) and
- * 0015 (8.10). Valkey writes VALKEY080 (9.0) and 081 (9.2), in which some numbers mean other things
- * than in Redis since 7.4. So types and opcodes belong to a dialect. Within a dialect they keep
- * their meaning, so a newer version is read up to its first unknown type or opcode.
+ * Redis writes REDIS0010 (7.0), 0011 (7.2; Valkey to 8.1), 0012 (7.4), 0013 (8.6), 0014 (8.8),
+ * 0015 (8.10) and 0017 (8.12). Valkey writes VALKEY080 (9.0) and 081 (9.2), in which some numbers
+ * mean other things than in Redis since 7.4. So types and opcodes belong to a dialect. Within a
+ * dialect they keep their meaning, so a newer version is read up to its first unknown type or
+ * opcode.
  * Redis: rdbLoadRioWithLoadingCtx().
  */
 #pragma once
@@ -25,17 +26,21 @@ enum rdb_version {
 	RDB_VERSION_VALKEY = 80, /* adds hash field TTLs, for Valkey 9 and later */
 };
 
-#define RDB_VERSION_REDIS_MAX 15u /* of those whose files have been compared with this reader */
-#define RDB_VERSION_CHECKSUM  5u  /* files of older versions end without a checksum */
-#define RDB_MAGIC_SIZE        9u
+#define RDB_VERSION_REDIS_MAX  17u /* of those whose files have been compared with this reader */
+#define RDB_VERSION_VALKEY_MAX 81u
+#define RDB_VERSION_CHECKSUM   5u /* files of older versions end without a checksum */
+#define RDB_MAGIC_SIZE         9u
 /* Valkey 9.2 begins a file with this if it compresses all of it (rdbcompression lz4). */
 #define RDB_MAGIC_COMPRESSED "VCS"
 
 /* An opcode takes the place of the type byte that begins a key. */
 enum rdb_opcode {
-	RDB_OP_TEMPLATE = 242,    /* Redis 8.10: ID, (field name) */
-	RDB_OP_SLOT_IMPORT = 243, /* Valkey 9 */
-	RDB_OP_SLOT_INFO = 244,   /* Redis 7.4 */
+	RDB_OP_BLESSED = 241,      /* refused, Redis 8.12: the next key is never evicted */
+	RDB_OP_INLINE_WRITE = 242, /* refused, Valkey 9.2: a command */
+	RDB_OP_KEY_METADATA = 243, /* refused, Redis 8.6: (4 bytes, what a module writes) */
+	RDB_OP_TEMPLATE = 242,     /* Redis 8.10: ID, (field name) */
+	RDB_OP_SLOT_IMPORT = 243,  /* Valkey 9 */
+	RDB_OP_SLOT_INFO = 244,    /* Redis 7.4 */
 	RDB_OP_FUNCTION = 245,
 	RDB_OP_MODULE_AUX = 247,
 	RDB_OP_IDLE = 248,
@@ -87,6 +92,9 @@ enum rdb_type {
 	RDB_TYPE_TEMPLATE_LISTPACK_REF = 30, /* listpack: template ID, value ... */
 	RDB_TYPE_TEMPLATE_ARRAY = 31,        /* names, a string for each */
 	RDB_TYPE_TEMPLATE_ARRAY_REF = 32,    /* template ID, a string for each of its names */
+	RDB_TYPE_BITMAP = 33,                /* refused, Redis 8.12 */
+	RDB_TYPE_SET_TTL_LISTPACK = 34,      /* likewise */
+	RDB_TYPE_SET_TTL = 35,               /* likewise */
 	RDB_TYPE_COUNT,
 };
 
@@ -128,5 +136,6 @@ rdb_version_dialect(uint32_t version)
 static inline bool
 rdb_version_is_newer(uint32_t version)
 {
-	return version > RDB_VERSION_REDIS_MAX && version != RDB_VERSION_VALKEY;
+	return version >
+	       (version < RDB_VERSION_VALKEY ? RDB_VERSION_REDIS_MAX : RDB_VERSION_VALKEY_MAX);
 }

@@ -15,6 +15,7 @@
 #define BACK_SIZE_MAX  5u
 #define BACK_BITS      7u
 #define BACK_MORE      0x80u
+#define PADDED_MIN     16383u /* the least size whose back length is padded */
 #define FORM_STRING_32 0xf0u
 #define FORM_I16       0xf1u
 #define FORM_I24       0xf2u
@@ -95,9 +96,9 @@ entry(const uint8_t *at, size_t left, struct packed_entry *out)
 /* Writes the size of an entry as it stands behind that entry, for readers that walk backwards: 7
  * bits a byte, most significant first, all but the first byte marked.
  *
- * If padded, the greatest number of each length from two bytes on gets a leading zero. Redis 7 has
- * that form, and Redis 8.8 and Valkey 9.1 the other (lpEncodeBacklen()). Neither reads both.
- * We write the newer form. Such a string cannot be given another size: its head is the widest. */
+ * If padded, the greatest number of each length from two bytes on gets a leading zero, as the
+ * format demands (lpEncodeBacklen()). Pollis up to 0.5.0 and a few releases of Redis and Valkey
+ * left that zero out, so both forms are read. */
 static inline size_t
 format_back(size_t size, bool padded, uint8_t at[BACK_SIZE_MAX])
 {
@@ -233,7 +234,7 @@ static size_t
 put_back(uint8_t *at, size_t size)
 {
 	uint8_t back[BACK_SIZE_MAX];
-	size_t len = format_back(size, false, back);
+	size_t len = format_back(size, true, back);
 	if (at != NULL)
 		memcpy(at + size, back, len);
 	return size + len;
@@ -291,6 +292,25 @@ listpack_put(uint8_t *at, struct span text)
 		copy_short(at + size, text.at, text.len);
 	}
 	return put_back(at, size + text.len);
+}
+
+size_t
+listpack_pad(uint8_t *to, struct span blob)
+{
+	size_t size = LISTPACK_HEAD_SIZE;
+	if (blob.len < PADDED_MIN && to == NULL)
+		return blob.len;
+	for (size_t at = size; blob.at[at] != END;) {
+		struct packed_entry e;
+		size_t len = entry(blob.at + at, blob.len - at, &e);
+		if (to != NULL)
+			memcpy(to + size, blob.at + at, len);
+		size += put_back(to == NULL ? NULL : to + size, len);
+		listpack_next(blob, &at, &e);
+	}
+	if (to != NULL)
+		listpack_seal(to, size + 1, listpack_announced(blob));
+	return size + 1;
 }
 
 void

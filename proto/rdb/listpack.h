@@ -34,6 +34,9 @@ bool listpack_prev(struct span blob, size_t *at, struct packed_entry *out);
  */
 size_t listpack_put(uint8_t *at, struct span text);
 size_t listpack_put_integer(uint8_t *at, int64_t value);
+/* Copies a checked blob, and gives each back length the padding that some writers have left out.
+ * Returns the copy's size, which is blob.len if nothing changes. With NULL it only measures. */
+size_t listpack_pad(uint8_t *to, struct span blob);
 /* Writes the header and end mark of a blob of size bytes around its count elements. */
 void listpack_seal(uint8_t *blob, size_t size, uint64_t count);
 /* Returns the element count in the header; UINT16_MAX means that it is unknown. */

@@ -5,6 +5,7 @@ proto_rdb_sources = files(
   'lzf.c',
   'lzf_pack.c',
   'reader.c',
+  'recall_note.c',
   'skim.c',
   'token.c',
   'writer.c',

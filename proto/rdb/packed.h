@@ -24,7 +24,6 @@ enum packed_status {
 	PACKED_BAD_COUNT,
 	PACKED_BAD_END,   /* the end mark is missing or in the wrong place */
 	PACKED_BAD_ORDER, /* an intset's numbers do not ascend */
-	PACKED_STATUS_COUNT,
 };
 
 struct packed_entry {

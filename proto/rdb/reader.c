@@ -12,6 +12,7 @@
  *     X  elements of a module, to their end
  *     N  field name of a template  P  listpack of such names
  *     R  ID of a template          f  form of the names; the program for that form follows
+ *     a  an unsupported attribute; there are no events up to its key      B  4 bytes
  *     [  the letters up to ) repeat for each field of the template
  *     s r i m j t  the event of a whole item       .  end of a value
  *
@@ -103,6 +104,7 @@ static const char *
 opcode_program(const struct rdb_reader *r, uint8_t opcode)
 {
 	static const char *const programs[UINT8_MAX + 1 - RDB_OP_MIN] = {
+		[RDB_OP_BLESSED - RDB_OP_MIN] = "a",
 		[RDB_OP_TEMPLATE - RDB_OP_MIN] = "nt(N).",
 		[RDB_OP_SLOT_IMPORT - RDB_OP_MIN] = "jS(LL).",
 		[RDB_OP_SLOT_INFO - RDB_OP_MIN] = "nnni",
@@ -119,10 +121,12 @@ opcode_program(const struct rdb_reader *r, uint8_t opcode)
 	};
 	if (opcode < RDB_OP_MIN)
 		return "k";
-	if (opcode == RDB_OP_SLOT_IMPORT && r->dialect != RDB_DIALECT_VALKEY)
+	if (opcode == RDB_OP_KEY_METADATA && r->dialect == RDB_DIALECT_REDIS)
+		return "a(BX)";
+	if (r->attribute != 0) /* its key must follow */
 		return NULL;
-	if ((opcode == RDB_OP_SLOT_INFO || opcode == RDB_OP_TEMPLATE) &&
-	    r->dialect != RDB_DIALECT_REDIS)
+	if (r->dialect != RDB_DIALECT_REDIS &&
+	    (opcode == RDB_OP_SLOT_INFO || opcode == RDB_OP_TEMPLATE || opcode == RDB_OP_BLESSED))
 		return NULL;
 	return programs[opcode - RDB_OP_MIN];
 }
@@ -346,6 +350,10 @@ step_key(struct rdb_reader *r, struct span *in)
 	enum rdb_event event = take_name(r, in);
 	if (event != NO_EVENT)
 		return event;
+	if (r->attribute != 0) {
+		r->item.type = r->attribute;
+		return RDB_BAD_ATTRIBUTE;
+	}
 	r->step = rdb_value_program(r->item.type, r->dialect);
 	return r->step == NULL ? RDB_BAD_TYPE : RDB_KEY;
 }
@@ -577,6 +585,8 @@ step_element(struct rdb_reader *r, struct span *in)
 		return step_score_text(r, in);
 	case 'I':
 		return step_id(r, in);
+	case 'B':
+		return take_fixed(r, in, sizeof(uint32_t), NO_EVENT);
 	case 'N':
 	case 'P':
 		return step_names(r, in);
@@ -620,6 +630,10 @@ step(struct rdb_reader *r, struct span *in)
 		return step_fields_loop(r);
 	case 'X':
 		return step_module(r, in);
+	case 'a':
+		r->attribute = r->item.type;
+		r->step++;
+		return NO_EVENT;
 	default:
 		break;
 	}
@@ -645,7 +659,8 @@ rdb_read(struct rdb_reader *r, struct span *in)
 	enum rdb_event event;
 	do
 		event = step(r, in);
-	while (event == NO_EVENT);
+	while (event == NO_EVENT ||
+	       (r->attribute != 0 && event > RDB_ROOM && event < RDB_FILE_END));
 	if (r->summed != NULL)
 		r->crc = crc64(r->crc, r->summed, (size_t)(in->at - r->summed));
 	if (is_final(r, event))
@@ -772,6 +787,7 @@ rdb_event_name(enum rdb_event event)
 		[RDB_BAD_ENVELOPE] = "bad_envelope",
 		[RDB_BAD_VERSION] = "bad_version",
 		[RDB_BAD_OPCODE] = "bad_opcode",
+		[RDB_BAD_ATTRIBUTE] = "bad_attribute",
 		[RDB_BAD_TYPE] = "bad_type",
 		[RDB_BAD_LENGTH] = "bad_length",
 		[RDB_BAD_COUNT] = "bad_count",

@@ -58,6 +58,7 @@ enum rdb_event {
 	RDB_BAD_ENVELOPE,   /* the file is compressed as a whole: RDB_MAGIC_COMPRESSED */
 	RDB_BAD_VERSION,    /* item.number: not one of its dialect, or see limits.refuses_newer */
 	RDB_BAD_OPCODE,     /* item.type: one that is not known, or has been withdrawn (246) */
+	RDB_BAD_ATTRIBUTE,  /* item.type: an opcode that item.key has, and that is not supported */
 	RDB_BAD_TYPE,       /* item.type, of item.key */
 	RDB_BAD_LENGTH,     /* a string longer than limits.string_max */
 	RDB_BAD_COUNT,      /* more items than limits.count_max */
@@ -109,6 +110,7 @@ struct rdb_reader {
 	} loops[RDB_LOOPS_MAX];
 	uint64_t fields; /* of the template of the hash that is being read */
 	uint8_t depth, numbers_count, element;
+	uint8_t attribute;     /* for RDB_BAD_ATTRIBUTE, once its key has been read; 0: none */
 	bool one_value;        /* begun by rdb_reader_init_value() */
 	bool ended;            /* the item before has ended: clear it */
 	enum rdb_event final;  /* RDB_MORE: not ended */

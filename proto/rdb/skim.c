@@ -2,8 +2,6 @@
  * state between two elements. */
 #include "proto/rdb/skim.h"
 
-#include <string.h>
-
 #include "proto/base/assert.h"
 #include "proto/base/bytes.h"
 #include "proto/base/crc64.h"
@@ -132,7 +130,7 @@ bool
 rdb_is_between_keys(const struct rdb_reader *r)
 {
 	const struct rdb_item *item = &r->item;
-	return r->final == RDB_MORE && (r->step == NULL || *r->step == '\0') &&
+	return r->final == RDB_MORE && r->attribute == 0 && (r->step == NULL || *r->step == '\0') &&
 	       (r->ended || (item->expire_ms == RDB_NO_EXPIRE && item->idle_s == RDB_NO_IDLE &&
 			     item->freq == RDB_NO_FREQ));
 }

@@ -23,6 +23,7 @@
 #include "proto/base/assert.h"
 #include "proto/base/bytes.h"
 #include "proto/base/compiler.h"
+#include "proto/base/hex.h"
 #include "proto/base/number.h"
 
 #define UNAUTHENTICATED_ARGS_MAX 10
@@ -261,22 +262,13 @@ is_space(uint8_t c)
 	return c == ' ' || (c >= '\t' && c <= '\r');
 }
 
-static int
-hex_value(uint8_t c)
-{
-	if (c >= '0' && c <= '9')
-		return c - '0';
-	c |= 0x20;
-	return c >= 'a' && c <= 'f' ? c - 'a' + 10 : -1;
-}
-
 /* Decodes a backslash escape within double quotes, and returns the bytes used. */
 static size_t
 unescape(const uint8_t *at, size_t left, uint8_t *c)
 {
 	static const char names[] = "nrtba", values[] = "\n\r\t\b\a";
 	bool is_hex = at[1] == 'x' && left >= 4;
-	int high = is_hex ? hex_value(at[2]) : -1, low = is_hex ? hex_value(at[3]) : -1;
+	int high = is_hex ? hex_digit(at[2]) : -1, low = is_hex ? hex_digit(at[3]) : -1;
 	if (high >= 0 && low >= 0) {
 		*c = (uint8_t)(high << 4 | low);
 		return 4;

@@ -40,14 +40,14 @@ take_number(struct span text, int64_t *number)
 }
 
 static enum primary_line
-read_history(struct span text, struct primary_values *out)
+read_history(struct span text, enum primary_line line, struct primary_values *out)
 {
 	struct span id;
 	if (!take_id(&text, &id) || !take_word(&text, SPAN(" ")) ||
 	    !take_number(text, &out->number))
 		return PRIMARY_BAD_HISTORY;
 	out->id = id;
-	return PRIMARY_FULLRESYNC;
+	return line;
 }
 
 /* Redis takes the id if it has the right length, and else goes on without one. */
@@ -84,7 +84,9 @@ primary_line_read(struct span in, struct primary_values *out)
 	if (text.len == 0)
 		return PRIMARY_ALIVE;
 	if (take_word(&text, SPAN("+FULLRESYNC ")))
-		return read_history(text, out);
+		return read_history(text, PRIMARY_FULLRESYNC, out);
+	if (take_word(&text, SPAN("+RECALL ")))
+		return read_history(text, PRIMARY_RECALL, out);
 	if (take_word(&text, SPAN("+CONTINUE")))
 		return read_continue(text, out);
 	if (take_word(&text, SPAN("$")))

@@ -3,6 +3,7 @@
  *
  *     to PING, AUTH, REPLCONF    +PONG, +OK, -NOAUTH Authentication required.
  *     to PSYNC                   +FULLRESYNC <id> <offset>, +CONTINUE [<id>], -LOADING ...
+ *     to PSYNC ... RECALL        also +RECALL <id> <offset> (app/data/repl/recall.h)
  *     before the snapshot        $<length>, $EOF:<mark>
  *     while it prepares one      empty lines, which show that it is alive
  *
@@ -26,11 +27,12 @@ enum primary_line {
 	PRIMARY_ERROR,
 	PRIMARY_FULLRESYNC, /* id, number: the offset of the snapshot */
 	PRIMARY_CONTINUE,   /* id; empty: it has not changed */
+	PRIMARY_RECALL,     /* id, number: as in a PSYNC of the primary */
 	PRIMARY_LENGTH,     /* number: bytes of the snapshot */
 	PRIMARY_MARK,       /* id: the mark that follows the snapshot */
 	/* The rest are errors: the sender is not a primary, or a faulty one. */
 	PRIMARY_BAD_LINE,    /* begins with another byte than + - $ */
-	PRIMARY_BAD_HISTORY, /* FULLRESYNC without an id and an offset */
+	PRIMARY_BAD_HISTORY, /* FULLRESYNC or RECALL without an id and an offset */
 	PRIMARY_BAD_LENGTH,  /* "$", and neither a length nor a mark */
 	PRIMARY_BAD_SIZE,    /* no end within PRIMARY_LINE_MAX bytes */
 };

@@ -27,7 +27,7 @@ STEPS_ALL = 30_000
 STEPS_NAMED = 75_000
 STAMPS = pathlib.Path(os.environ.get("XDG_CACHE_HOME") or pathlib.Path.home() / ".cache") / "pollis" / "clang-tidy-clean"
 COMMANDS = "clang-commands"  # in the build folder
-GCC_ONLY = " -mno-stv"  # clang refuses this option
+GCC_ONLY = re.compile(r" -mno-stv| -fzero-init-padding-bits=unions")  # clang refuses these options
 # With this macro clang's immintrin.h, which DPDK includes, declares only what the processor has. The rest took most of the time of a file.
 FEW_INTRINSICS = "-D__SCE__"
 
@@ -51,7 +51,8 @@ def key(path: str, common: bytes) -> str:
 
 def lint(build: pathlib.Path, path: str, steps: int) -> str:
     """What clang-tidy has to say of one file, one finding a line."""
-    extra = ["-Wno-unknown-warning-option", FEW_INTRINSICS, "-Xclang", "-analyzer-config", "-Xclang", f"max-nodes={steps}"]
+    # FORTIFY would replace the functions of libc that the checks know by name.
+    extra = ["-Wno-unknown-warning-option", "-U_FORTIFY_SOURCE", FEW_INTRINSICS, "-Xclang", "-analyzer-config", "-Xclang", f"max-nodes={steps}"]
     command = [PROGRAM, "--extra-arg=-Wno-error", "--quiet", "-p", str(build / COMMANDS), *(f"--extra-arg={word}" for word in extra),
                "--header-filter=/(app|cluster|proto|tests)/", path]
     try:
@@ -104,7 +105,7 @@ def main() -> int:
     STAMPS.mkdir(parents=True, exist_ok=True)
     (build / COMMANDS).mkdir(exist_ok=True)
     commands = (build / "compile_commands.json").read_text()
-    (build / COMMANDS / "compile_commands.json").write_text(commands.replace(GCC_ONLY, ""))
+    (build / COMMANDS / "compile_commands.json").write_text(GCC_ONLY.sub("", commands))
     keys = {path: key(path, common) for path in paths}
     todo = [path for path in paths if not (STAMPS / keys[path]).exists()]
     found = False

@@ -68,6 +68,7 @@ def compile_arm64() -> bool:
                                                              dependencies=False)
     compiler = ["clang-22", "--target=aarch64-linux-gnu", f"--sysroot={root}", "-march=armv8-a+crc",
                 "-idirafter", "/usr/include",  # the other libraries' headers are portable
+                "-Wno-unknown-warning-option",  # some of the build's warnings are gcc's own
                 "-Wno-cast-align", "-Wno-unneeded-internal-declaration"]  # as in meson.build
     sources = sources_of(BUILD)
     return report("arm64", sources,

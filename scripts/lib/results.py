@@ -103,19 +103,24 @@ def pytest_run(folder: pathlib.Path, arguments: Sequence[str], log: pathlib.Path
     return vouched([pytest_result(case) for case in cases], log.stem, status, log)
 
 
-def known_failures(table: pathlib.Path) -> dict[str, str]:
-    """The cause for each FILE::NAME. NAME is a test, or a twin scenario, which is a test's parameter."""
-    _, *rows = (line.split("\t") for line in table.read_text().splitlines())
-    return {test: cause for test, cause in rows}
+class KnownFailure(NamedTuple):
+    test: str  # FILE::NAME. NAME is a test, or a twin scenario, which is a test's parameter.
+    text: str  # a regular expression that occurs in the output of this failure
+    cause: str
 
 
-def excuse(result: Result, known: Mapping[str, str]) -> Result:
-    """Gives the failure of a listed test the verdict "known"."""
+def known_failures(table: pathlib.Path) -> list[KnownFailure]:
+    return [KnownFailure(*line.split("\t")) for line in table.read_text().splitlines()[1:]]
+
+
+def excuse(result: Result, known: Sequence[KnownFailure]) -> Result:
+    """Gives the verdict "known" to a listed test that has failed with the listed text."""
     if result.verdict != "failed" or result.sanitizer:
         return result
     file, _, test = result.name.partition("::")
-    for row, cause in known.items():
-        path, _, name = row.partition("::")
-        if file == ("twin/test_twin.py" if path.startswith("twin/") else path) and name in re.findall(r"\w+", test):
-            return result._replace(verdict="known", detail=f"{cause}\n{result.detail}")
+    for row in known:
+        path, _, name = row.test.partition("::")
+        is_listed = file == ("twin/test_twin.py" if path.startswith("twin/") else path) and name in re.findall(r"\w+", test)
+        if is_listed and re.search(row.text, result.detail):
+            return result._replace(verdict="known", detail=f"{row.cause}\n{result.detail}")
     return result

@@ -137,6 +137,7 @@ HOMES = {
     # The append-only file: at start, at the end, and on its helper threads.
     **{f"app/data/persist/aof/{name}.c": {"malloc", "calloc", "realloc", "free"}
        for name in ("aof", "aof_folder", "aof_load", "aof_writer")},
+    "app/data/persist/start_files.c": {"free"},  # a manifest, before the lcores run
 }
 # Static data of functions that can change, and why it cannot be an owner's.
 STATICS = {
@@ -443,7 +444,7 @@ def check_reasons(tree: Tree) -> Iterator[Finding]:
     for enum, (path, prefix, counter) in NAMED_IN_TESTS.items():
         if path not in sources:
             continue
-        match = re.search(rf"enum\s+{enum}\s*\{{(.*?)\}}", sources[path].bare, re.S)
+        match = re.search(rf"enum\s+{enum}\s*(?::\s*\w+\s*)?\{{(.*?)\}}", sources[path].bare, re.S)
         if match is None:
             yield Finding("reasons", path, 1, f"enum {enum} is not here: correct NAMED_IN_TESTS in scripts/lib/tidy.py")
             continue

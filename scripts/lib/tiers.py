@@ -12,7 +12,7 @@ from collections.abc import Sequence
 from concurrent.futures import ThreadPoolExecutor
 
 import long_parts
-from results import Result, Verdict, excuse, known_failures, meson_suite, pytest_run, run_logged, tail
+from results import KnownFailure, Result, Verdict, excuse, known_failures, meson_suite, pytest_run, run_logged, tail
 
 ROOT = pathlib.Path(__file__).resolve().parent.parent.parent
 LOGS = ROOT / "build" / "results"
@@ -41,7 +41,7 @@ class Run:
         self.options = options
         self.results: list[Result] = []
         self.began = time.monotonic()
-        self.known: dict[str, str] = {}  # only the tier --long has known failures
+        self.known: list[KnownFailure] = []  # only the tier --long has known failures
 
     def record(self, step: str, began: float, results: list[Result], note: str = "") -> None:
         self.results += results
@@ -79,8 +79,8 @@ class Run:
 
     def build_old_release(self) -> None:
         """A test that compiled it would load the others, and could run out of time."""
-        code = "from lab import release; release.node_build(release.V0_4_0)"
-        self.build_by("0.4.0", [sys.executable, "-B", "-c", code], ROOT / "tests")
+        code = "from lab import release; release.node_build(release.LAST)"
+        self.build_by("last-release", [sys.executable, "-B", "-c", code], ROOT / "tests")
 
     def wants(self, suite: str) -> bool:
         return self.options.only in (None, suite)
@@ -134,7 +134,7 @@ class Run:
             rest = background.submit(self.build_without, "release", ("stress",), IN_BACKGROUND)
             self.live("live", f"core and {ONE_OR_TWO} and not also_in_two")
             rest.result()
-        self.suites("release", ("sim",), omitted=("full",))
+        self.suites("release", ("sim",), omitted=("full", "more"))
         self.suites("release", ONLY_SANITIZED_SUITES)
         self.stress()
 
@@ -148,7 +148,7 @@ class Run:
         if sanitized.result():
             self.live("live-asan", ONLY_SANITIZED, jobs=SANITIZED_JOBS, kind="asan")
             self.suites("asan", ("sim", *ONLY_SANITIZED_SUITES), omitted=("full",))
-        self.suites("release", ("sim",), omitted=("brief", "scripted"))
+        self.suites("release", ("sim",), omitted=("brief", "scripted", "more"))
         self.instructions()
         self.stress()
 

@@ -155,7 +155,7 @@ open_node(struct bench *b, unsigned lcores)
 						 .now_us = 1000000,
 						 .version = "bench",
 						 .group = &b->group,
-						 .member = i};
+						 .number = i};
 		options.hooks.process.ticks = ticks;
 		options.hooks.process.ticks_per_us = b->ticks_per_us;
 		if (server_create(&options) == NULL)
@@ -173,7 +173,7 @@ open_node(struct bench *b, unsigned lcores)
 	b->repl.lcores = lcores;
 	b->lcore = (struct repl_lcore){.node = &b->repl,
 				       .self = 1,
-				       .server = b->group.members[0],
+				       .server = b->group.servers[0],
 				       .allocator = &b->allocators[0],
 				       .primary_link = sync};
 	sync_apply_begin(&b->lcore);
@@ -184,7 +184,7 @@ static void
 close_node(struct bench *b)
 {
 	for (unsigned i = 0; i < b->group.count; i++)
-		server_destroy(b->group.members[i]);
+		server_destroy(b->group.servers[i]);
 	free(b->lcore.primary_link);
 	free(b->repl.stream.memory.own);
 }

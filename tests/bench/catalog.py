@@ -14,6 +14,7 @@ TABLES = ("scripts", "aof")
 BENCHMARKS = {
     "backup": Benchmark("backup", "the pause of pollis-backup, and the time and memory of a restore", "node", "--all"),
     "bulk": Benchmark("bulk", "saves and rewrites on a slow disk, and a migration of mixed data", "release", "--all"),
+    "busy-set": Benchmark("busy_set", "a replica set: writers on a full link beside Valkey, and silent members beside a release", "release", "--all"),
     "cuts": Benchmark("cuts", "the recovery of a shard after a cut, a killed container and SIGTERM", "release", "--all"),
     "distance": Benchmark("distance", "a replica that is far away or slow", "node", "--long"),
     "failures": Benchmark("failures", "the outage after each kind of failure", "release", "--all"),

@@ -225,7 +225,7 @@ echo(void *bench)
 		struct mail mails[GROUP];
 		unsigned n = mail_receive(b->mailboxes, 1, mails, GROUP);
 		for (unsigned i = 0; i < n; i++) {
-			mail_send(b->mailboxes, 1, 0, MAIL_REPLIES, mails[i].a, 0);
+			(void)mail_send(b->mailboxes, 1, 0, MAIL_REPLIES, mails[i].a, 0);
 			over |= mails[i].b != 0;
 		}
 	}
@@ -241,7 +241,7 @@ time_of_hop(struct bench *b, unsigned together)
 		for (unsigned i = 0; i < HOPS / together; i++) {
 			struct mail mails[GROUP];
 			for (unsigned k = 0; k < together; k++)
-				mail_send(b->mailboxes, 0, 1, MAIL_CALLS, k, 0);
+				(void)mail_send(b->mailboxes, 0, 1, MAIL_CALLS, k, 0);
 			for (unsigned back = 0; back < together;)
 				back += mail_receive(b->mailboxes, 0, mails, GROUP);
 		}
@@ -262,7 +262,7 @@ measure_hops(struct bench *b)
 		return false;
 	printf("hop: alone %.0f ns, ", time_of_hop(b, 1));
 	printf("16 together %.0f ns each\n", time_of_hop(b, GROUP));
-	mail_send(b->mailboxes, 0, 1, MAIL_CALLS, 0, 1);
+	(void)mail_send(b->mailboxes, 0, 1, MAIL_CALLS, 0, 1);
 	rte_eal_mp_wait_lcore();
 	mailboxes_destroy(b->mailboxes);
 	return true;

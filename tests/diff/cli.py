@@ -100,7 +100,7 @@ def main() -> int:
     options = parser.parse_args()
     versions = verdict.ALL if options.known else verdict.versions(options.stock)
     programs = {pathlib.Path(options.beside).name: options.beside} if options.beside else {version: stock.find(version).server for version in versions}
-    of_debian = FIXED + [bug for bug in STOCK_BUGS if bug.in_debian]
+    of_debian = FIXED + [known for known in INTENDED if known.in_debian]
     differences = KNOWN + INTENDED if set(programs) & set(stock.CURRENT) else of_debian if stock.DEBIAN in programs else []
     if options.together and stock.DEBIAN in programs:  # one server must agree with a whole scenario
         differences = KNOWN + INTENDED + FIXED

@@ -19,6 +19,7 @@
 
 #include "cluster/formats/nodes_file.h"
 #include "proto/resp/writer.h"
+#include "tests/unit/cluster/view_check.h"
 
 #define NODES_MAX 64
 #define WORDS_MAX 20000

@@ -2,7 +2,8 @@
 
 KNOWN lists where the node differs from them, and must stay empty. STOCK_BUGS lists bugs that both
 have, which the node must not copy. RELEASED lists where following them would break a program that
-was written for a release. FIXED lists where the node follows them and so differs from Redis 7.0.
+was written for a release. NEWER lists where the node follows a later release of either server.
+FIXED lists where the node follows them and so differs from Redis 7.0.
 `scripts/lab diff --known` replays every example, and fails for an entry that is in the wrong list.
 
 An example is a list of commands, split as a shell would, and the last reply is the one that
@@ -10,7 +11,7 @@ differs. If the first character of a command is "&", it blocks: the remaining co
 second connection, and the blocked command's reply is the one that differs.
 
 A difference often changes the data, after which other replies differ too. So runs against a current
-server do not send the calls that a `pattern` of the first three lists matches, and runs against
+server do not send the calls that a `pattern` of the first four lists matches, and runs against
 Redis 7.0 alone do not send those of FIXED, or of a bug that it shares.
 A pattern is matched without regard to case against one call, or against a scenario of --together
 with one call per line; white space inside an argument becomes "_".
@@ -31,7 +32,7 @@ class Known(NamedTuple):
     example: Sequence[str] = ()
     pattern: str = ""
     cluster: str = ""
-    in_debian: bool = False  # a bug of stock that Redis 7.0 has too
+    in_debian: bool = False  # the node differs from Redis 7.0 too
 
 
 GROUP = "XGROUP CREATE s g 0 MKSTREAM"
@@ -62,7 +63,15 @@ RELEASED = [
     Known("WAIT accepts the greatest timeout", ["WAIT 0 9223372036854775807"]),
 ]
 
-INTENDED = STOCK_BUGS + RELEASED
+NEWER = [
+    Known("MOVE has the option REPLACE of Valkey 9.2", ["MOVE k 1 REPLACE"],
+          r"^move \S* \S* |^command .* move\b|'move'", in_debian=True),
+    Known("the event class n is shown beside A, as in Redis 8.12 and Valkey 9.2",
+          ["CONFIG SET notify-keyspace-events An", "CONFIG GET notify-keyspace-events"],
+          r"events KEAn$(?s:.*)^config get notify", in_debian=True),
+]
+
+INTENDED = STOCK_BUGS + RELEASED + NEWER
 
 FIXED = [
     Known("the arity of CLUSTER REPLICATE, which has Valkey's NO ONE", cluster="CLUSTER REPLICATE x x"),
@@ -80,6 +89,7 @@ FIXED = [
           ['EVAL "local a = os.clock() while os.clock() == a do end return os.clock() > a" 0']),
     Known("SORT BY nosort of a set in a script",
           ["SADD s c a b zz q", """EVAL "return redis.call('sort', 's', 'by', 'nosort')" 0"""]),
+    Known("SORT takes an empty string for 0", ["RPUSH l 1 ''", "SORT l"], r"^sort(_ro)? (?!.* alpha( |$))|call\('sort"),
     Known("CLIENT CAPA and IMPORT-SOURCE, which only Valkey has", pattern=r"^client (capa|import-source)"),
     Known("HSCAN NOVALUES", ["HSET h f v", "HSCAN h 0 NOVALUES"], r"^[hz]scan .* no(values|scores)"),
     Known("loglevel nothing", ["CONFIG SET loglevel x"], r"^config set .*loglevel"),

@@ -45,6 +45,7 @@
 #include "proto/resp/writer.h"
 #include "tests/fuzz/target.h"
 #include "tests/unit/cluster/settings.h"
+#include "tests/unit/cluster/view_check.h"
 
 #define PEERS       6u
 #define NODES_MAX   12 /* few, so that the table becomes full */
@@ -229,7 +230,7 @@ flags_of_peers(const struct run *run)
 {
 	unsigned flags = run->c->config.quick_election ? BUS_QUICK_ELECTION | BUS_TWO_PHASES : 0;
 	if (has_mode(run, MODE_SYNC))
-		flags |= BUS_SYNC_REPLICATION | BUS_TERMS;
+		flags |= BUS_SYNC_REPLICATION;
 	return (uint16_t)(flags ^ run->shown_flags);
 }
 
@@ -239,18 +240,18 @@ make_message(const struct run *run, unsigned type, unsigned sender)
 {
 	memset(&message, 0, sizeof(message));
 	struct bus_head *head = &message.head;
-	*head = (struct bus_head){.type = (uint16_t)type,
-				  .port = (uint16_t)(7000 + sender),
-				  .cport = (uint16_t)(17000 + sender),
-				  .flags = sender % PEERS < PEERS / 2 ? NODE_PRIMARY : NODE_REPLICA,
-				  .current_epoch = run->c->live.current_epoch,
-				  .config_epoch = sender % (PEERS / 2) + 1,
-				  .offset = run->shown_offset,
-				  .priority =
-					  has_mode(run, MODE_PLACED) ? PEERS - sender % PEERS : 0,
-				  .message_flags = flags_of_peers(run),
-				  .sender = id_of(sender),
-				  .state_ok = (run->shown_flags & BUS_LOADING) == 0};
+	*head = (struct bus_head){
+		.type = (uint16_t)type,
+		.port = (uint16_t)(7000 + sender),
+		.cport = (uint16_t)(17000 + sender),
+		.flags = sender % PEERS < PEERS / 2 ? NODE_PRIMARY : NODE_REPLICA,
+		.current_epoch = run->c->live.current_epoch,
+		.config_epoch = sender % (PEERS / 2) + 1,
+		.offset = run->shown_offset,
+		.priority = has_mode(run, MODE_PLACED) ? (int32_t)(PEERS - sender % PEERS) : 0,
+		.message_flags = flags_of_peers(run),
+		.sender = id_of(sender),
+		.state_ok = (run->shown_flags & BUS_LOADING) == 0};
 	if (sender == SENDERS - 1)
 		head->sender = run->c->nodes[0].id;
 	uint32_t node = view_find(run->c, &head->sender);
@@ -260,9 +261,9 @@ make_message(const struct run *run, unsigned type, unsigned sender)
 	if (shown != NODE_NONE) {
 		head->config_epoch = run->c->nodes[shown].config_epoch;
 		head->term = run->c->nodes[shown].term;
-		head->history = has_mode(run, MODE_SYNC)
-					? 0
-					: (head->config_epoch << POSITION_RESTART_BITS) + 1;
+		head->generation = has_mode(run, MODE_SYNC)
+					   ? 0
+					   : (head->config_epoch << POSITION_RESTART_BITS) + 1;
 		head->slots = run->c->nodes[shown].slots;
 		if (shown != node)
 			head->replica_of = run->c->nodes[shown].id;
@@ -329,10 +330,10 @@ take_number(struct run *run)
 	const struct cluster *c = run->c;
 	const struct suspicion *s = &c->detector.suspicion;
 	const uint64_t named[] = {run->facts.now_ms,
-				  s->term,
+				  s->series,
 				  s->first.asked_ms,
 				  s->renewal.asked_ms,
-				  c->detector.watches[0].echoed.term,
+				  c->detector.watches[0].echoed.series,
 				  c->detector.watches[0].beat_ms,
 				  c->live.current_epoch,
 				  c->live.current_epoch + 1,
@@ -538,7 +539,7 @@ step_event(struct run *run)
 	static const enum cluster_event_kind kinds[] = {CLUSTER_LOADED, CLUSTER_RESYNCED,
 							CLUSTER_PROBE,  CLUSTER_BURST,
 							CLUSTER_KEY,    CLUSTER_ACQUIRE};
-	static const struct bus_key key = {{1}};
+	static const struct credential shown[] = {{CREDENTIAL_PLAIN}, {CREDENTIAL_DIRECT, {{1}}}};
 	static struct acquire_request request;
 	enum cluster_event_kind kind = kinds[take(run) % (sizeof(kinds) / sizeof(kinds[0]))];
 	unsigned choice = take(run);
@@ -560,7 +561,7 @@ step_event(struct run *run)
 					  .link = run->c->nodes[node].out,
 					  .number = node,
 					  .acquire = &request,
-					  .key = (choice & 128) != 0 ? &key : NULL});
+					  .credential = &shown[(choice & 128) != 0]});
 }
 
 /* ---- starts ---- */
@@ -586,7 +587,6 @@ config_of(const struct run *run)
 		config.location = (struct location){1, 1};
 		config.priority = 2;
 		config.failback_ms = TIMEOUT_MS;
-		config.failed_primary_rank = true;
 	}
 	return config;
 }

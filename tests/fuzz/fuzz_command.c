@@ -32,7 +32,7 @@ run_line(struct locked_group *g, struct span line)
 	unsigned member = take_prefix(&line, '+');
 	bool in_script = take_prefix(&line, '!');
 	struct words words = words_of(line);
-	if (may_take_long(command_lookup(g->group.members[member], words.at[0])))
+	if (may_take_long(command_lookup(g->group.servers[member], words.at[0])))
 		return;
 	if (in_script)
 		locked_run_in_script(g, member, &words);

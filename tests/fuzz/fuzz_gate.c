@@ -1,6 +1,7 @@
 /* tests/fuzz/fuzz_gate.c - the start of a link, with a stranger on its path that changes, replaces,
  * repeats and invents frames. A link is admitted only if a member's proof has arrived as it was
- * made, for the challenge that was sent on that link.
+ * made, for the challenge that was sent on that link. Likewise, a node that knows the key of the
+ * one that it dials goes on only after that node's own challenge.
  *
  * The first byte chooses what the two nodes know. Each further step is
  *
@@ -15,7 +16,7 @@
 #define PASSWORD  "requirepass 9f2c41d7a8e35b06\n"
 #define STEPS_MAX 8
 
-enum setup { A_KNOWS_D = 1, D_MEETS = 2, D_HAS_PASSWORD = 4, ONLY_USERS = 8 };
+enum setup { A_KNOWS_D = 1, D_MEETS = 2, D_HAS_PASSWORD = 4, ONLY_USERS = 8, D_KNOWS_A = 16 };
 
 enum action {
 	TO_D = 1,
@@ -37,10 +38,9 @@ check_round_trips(struct span payload)
 	static uint8_t again[BUS_PROOF_MAX];
 	struct bus_challenge challenge;
 	struct bus_proof proof;
-	if (bus_challenge_decode(payload, &challenge)) {
-		bus_challenge_encode(&challenge, again);
-		ASSERT(span_equal(payload, (struct span){again, BUS_CHALLENGE_SIZE}));
-	}
+	if (bus_challenge_decode(payload, &challenge))
+		ASSERT(span_equal(payload,
+				  (struct span){again, bus_challenge_encode(&challenge, again)}));
 	if (bus_proof_decode(payload, &proof))
 		ASSERT(span_equal(payload, (struct span){again, bus_proof_encode(&proof, again)}));
 }
@@ -74,13 +74,24 @@ frame_of_step(struct held *held, const struct call_pair *call, const uint8_t *st
 	return msg;
 }
 
+/* Returns whether both ends have the same KNOCK, and the same first bytes of CHALLENGE. */
+static bool
+have_same(const struct call_pair *call, size_t len)
+{
+	uint8_t sent[BUS_CHALLENGE_MAX] = {}, received[BUS_CHALLENGE_MAX] = {};
+	bus_challenge_encode(&call->at_a.exchange.challenge, sent);
+	bus_challenge_encode(&call->at_d.exchange.challenge, received);
+	return node_id_equal(&call->at_a.exchange.knock, &call->at_d.exchange.knock) &&
+	       memcmp(sent, received, len) == 0;
+}
+
 static void
 check_admitted(const struct call_pair *call, unsigned setup, const struct bus_key *key_of_d)
 {
 	const struct gate_link *link = &call->at_a;
 	ASSERT((setup & A_KNOWS_D) || ((setup & D_MEETS) && (setup & D_HAS_PASSWORD)));
 	ASSERT(call->at_d.stage == GATE_INTRODUCED || call->at_d.stage == GATE_OPEN);
-	ASSERT(memcmp(&link->exchange, &call->at_d.exchange, sizeof(link->exchange)) == 0);
+	ASSERT(have_same(call, BUS_CHALLENGE_MIN));
 	ASSERT(link->has_login || bus_key_equal(&link->key, key_of_d));
 	has_admitted = true;
 }
@@ -96,6 +107,8 @@ run_steps(struct call_pair *call, unsigned setup, const struct bus_key *key_of_d
 		enum gate_verdict verdict = to_d ? call_to_d(call, msg) : call_to_a(call, msg);
 		if (!to_d && verdict == GATE_PASS)
 			check_admitted(call, setup, key_of_d);
+		if (verdict == GATE_CONNECTED && (setup & (D_KNOWS_A | D_MEETS)) == D_KNOWS_A)
+			ASSERT(have_same(call, BUS_CHALLENGE_MAX));
 		if (verdict == GATE_REFUSED)
 			gate_on_end(call->d->gate, &call->at_d);
 		if (verdict == GATE_REFUSED || verdict == GATE_FAILED)
@@ -122,8 +135,10 @@ LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
 	if (data[0] & A_KNOWS_D)
 		a.c->nodes[party_learn(&a, &d)].credential =
 			(struct credential){CREDENTIAL_KEYED, of_d.public};
-	struct call_pair call =
-		call_begin(&d, data[0] & D_MEETS ? party_meet(&d, &a) : party_learn(&d, &a), &a);
+	uint32_t node = data[0] & D_MEETS ? party_meet(&d, &a) : party_learn(&d, &a);
+	if ((data[0] & (D_KNOWS_A | D_MEETS)) == D_KNOWS_A)
+		call_prove(&d, node, &a);
+	struct call_pair call = call_begin(&d, node, &a);
 	run_steps(&call, data[0], &of_d.public, (struct span){data + 1, size - 1});
 	ASSERT(pair.lines == 0 || strpbrk(pair.line, "\r\n$`;") == NULL);
 	signer_free(&of_d);
@@ -139,8 +154,8 @@ int LLVMFuzzerInitialize(int *argc, char ***argv);
 int /* NOLINTNEXTLINE(readability-non-const-parameter): libFuzzer's signature */
 LLVMFuzzerInitialize(int *argc, char ***argv)
 {
-	static const uint8_t honest[] = {A_KNOWS_D, 0, 0, 0,        TO_D,     0, 0,
-					 0,         0, 0, ORDINARY, BUS_PING, 0};
+	static const uint8_t honest[] = {
+		A_KNOWS_D | D_KNOWS_A, 0, 0, 0, TO_D, 0, 0, 0, 0, 0, ORDINARY, BUS_PING, 0};
 	(void)argc;
 	(void)argv;
 	LLVMFuzzerTestOneInput(honest, sizeof(honest));

@@ -6,6 +6,7 @@
 #include "cluster/formats/nodes_file.h"
 #include "proto/base/assert.h"
 #include "tests/fuzz/target.h"
+#include "tests/unit/cluster/view_check.h"
 
 #define NODES_MAX 8
 

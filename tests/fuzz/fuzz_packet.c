@@ -23,7 +23,7 @@ static const struct packet_host host = {
 static void
 check_tcp(const struct packet *p, uint32_t total)
 {
-	ASSERT(p->l3_offset == 14 && p->l4_offset >= 34 && p->l4_offset <= 74);
+	ASSERT(p->l4_offset >= 34 && p->l4_offset <= 74);
 	ASSERT(p->payload_offset >= p->l4_offset + 20 && p->payload_offset <= p->l4_offset + 60);
 	ASSERT((uint32_t)p->payload_offset + p->payload_len <= total);
 	ASSERT(p->payload_len == p->segment.payload_len);

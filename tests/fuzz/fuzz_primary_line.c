@@ -24,7 +24,7 @@ check_values(enum primary_line line, const struct primary_values *v, struct span
 	ASSERT(memchr(v->text.at, '\n', v->text.len) == NULL);
 	if (v->id.len > 0)
 		ASSERT(v->id.at > in.at && v->id.at + v->id.len <= v->text.at + v->text.len);
-	if (line == PRIMARY_FULLRESYNC || line == PRIMARY_MARK)
+	if (line == PRIMARY_FULLRESYNC || line == PRIMARY_RECALL || line == PRIMARY_MARK)
 		ASSERT(v->id.len == PRIMARY_ID_LEN);
 }
 

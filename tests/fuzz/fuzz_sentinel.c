@@ -72,9 +72,9 @@ converse(struct run *run, struct span input, size_t piece)
 		input = (struct span){input.at + len, input.len - len};
 	}
 	for (unsigned i = 0; i < SENTINEL_CHANNEL_COUNT; i++)
-		sentinel_deliver(&session.subscriptions,
-				 &(struct sentinel_event){(enum sentinel_channel)i, SPAN("text")},
-				 w);
+		sentinel_session_deliver(
+			&session, &view,
+			&(struct sentinel_event){(enum sentinel_channel)i, SPAN("text")}, w);
 	ASSERT(!w->failed && session.subscriptions.count <= SENTINEL_SUBSCRIPTIONS_MAX);
 	sentinel_session_free(&session, &run->allocator);
 	ASSERT(sentinel_session_memory(&session) == 0);

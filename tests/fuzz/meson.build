@@ -11,6 +11,7 @@ fuzz_targets = [ # name, dependency by name of variable, changes of each seed in
   ['reply', 'proto_dep', '500'],
   ['primary_line', 'proto_dep', '500'],
   ['rdb', 'proto_dep', '500'],
+  ['recall_note', 'proto_dep', '500'],
   ['aof_manifest', 'proto_dep', '500'],
   ['aof_incr', 'proto_dep', '500'],
   ['packet', 'proto_dep', '500'],
@@ -55,7 +56,7 @@ foreach target : fuzz_targets
     args = dpdk_args
   endif
   if name == 'gate'
-    deps += declare_dependency(dependencies: jemalloc, link_args: '-Wl,--wrap=log_warning')
+    deps += declare_dependency(dependencies: [jemalloc, cluster_dep], link_args: '-Wl,--wrap=log_warning')
   endif
   if get_option('fuzz')
     executable('fuzz_' + name, sources,

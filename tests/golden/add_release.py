@@ -1,6 +1,6 @@
 """Records the files of a release, so that tests open them with later versions.
 
-Builds the commit in a temporary folder, and writes tests/golden/releases/COMMIT: one file of each
+Builds the commit, and writes tests/golden/releases/COMMIT: one file of each
 kind that it stores, and its answers about their contents. Needs root.
 """
 import argparse
@@ -13,6 +13,7 @@ import sys
 import tempfile
 
 from lab import release
+from lab.needs import Missing
 from lab.network import isolate
 
 
@@ -28,12 +29,12 @@ def main() -> None:
         sys.exit("add-release: needs root")
     if folder.exists():
         sys.exit(f"add-release: {folder} exists, and a recording never changes")
+    try:
+        build = release.node_build(commit)
+    except (AssertionError, Missing) as error:
+        sys.exit(f"add-release: {error}")
+    isolate()
     with tempfile.TemporaryDirectory() as tree:
-        try:
-            build = release.build_commit(commit, tree)
-        except AssertionError as error:
-            sys.exit(f"add-release: {error}")
-        isolate()
         files = pathlib.Path(tree) / "stored-files"
         answers = release.store_files(build, files)
         shutil.copytree(files, folder / "files")

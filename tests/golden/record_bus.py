@@ -19,14 +19,15 @@ sys.path.insert(0, str(HERE.parent))
 from lab import Cluster, fields, release, wait_until  # noqa: E402
 from lab.network import isolate  # noqa: E402
 from lab.quick_election import SAVE_DELAY, SYNC_AT_ONCE, THIRDS, await_calm, role  # noqa: E402
+from lab.replica_set import replica_set  # noqa: E402
 from lab.silent_host import ONE, PAIRS, watched  # noqa: E402
 
 BUS_PORT, MODULE = 16379, 9
 ETH_P_ALL, SO_RCVBUFFORCE, PCAP_MAGIC = 3, 33, 0xA1B2C3D4
 (PORTS, ASK, CONSENT, TOKEN, BEAT, ECHO, SUSPECT, CONFIRM, DISREGARD, AGREE, STATUS, FILES, CLAIM, ACCEPT,
- RENEW, LEASE_ASK, LEASE, ARBITER_REQUEST, ARBITER_ANSWER) = range(1, 20)
-LOADING, DATA_TOO_OLD, NO_OPEN_SLOTS, CLAIMING, FAILBACK, REVOCABLE, STANDS = (
-    0x20, 0x80, 0x200, 0x400, 0x800, 0x1000, 0x8000)
+ RENEW, LEASE_ASK, LEASE, ARBITER_REQUEST, ARBITER_ANSWER, CHALLENGE, PROOF) = range(1, 22)
+LOADING, DATA_TOO_OLD, REPLICA_SET, NO_OPEN_SLOTS, CLAIMING, FAILBACK, REVOCABLE, STANDS = (
+    0x20, 0x80, 0x100, 0x200, 0x400, 0x800, 0x1000, 0x8000)
 SHARD_TIMEOUT_MS = 750
 WAIT_S = 20
 
@@ -44,8 +45,10 @@ def kinds_of(frame: bytes) -> list[object]:
     type_, gossip_count = struct.unpack_from(">HH", frame, 12)
     kinds: list[object] = [("flag", bit) for bit in range(16) if flags_of(frame) >> bit & 1]
     if type_ == MODULE:
-        verb = frame[extract_bus.HEAD + 13] if module_type_of(frame) >= ARBITER_REQUEST else 0
+        verb = frame[extract_bus.HEAD + 13] if module_type_of(frame) in (ARBITER_REQUEST, ARBITER_ANSWER) else 0
         kinds.append((module_type_of(frame), len(frame), verb))
+    elif frame[40:].startswith(b"pollis1knock"):
+        kinds.append("knock")
     elif type_ <= 2:
         kinds += [("extension", kind) for kind, _ in
                   extract_bus.extensions(frame, extract_bus.HEAD + extract_bus.GOSSIP * gossip_count)]
@@ -80,6 +83,12 @@ class Recording:
                     *(flag for flag in flags if not any(flags_of(frame) & flag for frame in frames))]
 
         wait_until(lambda: not missing(), lambda: f"{missing()} are sent", WAIT_S, every=1)
+
+
+def founding(recording: Recording, build: str) -> None:
+    """A replica set. Its first link shows the start of a link, with a login."""
+    with replica_set(build=build, prepare=recording.listen):
+        recording.expect(CHALLENGE, PROOF, flags=(REPLICA_SET,))
 
 
 def silences(recording: Recording, build: str) -> None:
@@ -124,7 +133,20 @@ def failovers(recording: Recording, build: str) -> None:
             lab.kill(who)
         recording.expect(flags=(DATA_TOO_OLD,))
         lab.start(1, 2, 3)
-        recording.expect(LEASE_ASK, LEASE, RENEW)
+        recording.expect(RENEW)
+
+
+def restarts(recording: Recording, build: str) -> None:
+    """A primary returns empty, and yields to a replica that has restarted from its file."""
+    with Cluster(4, options=SYNC_AT_ONCE, build=build, prepare=recording.listen) as lab:
+        lab.form(THIRDS, {4: 1})
+        lab.ask(1, "SET", "{b}", "value")
+        await_calm(lab, 1, (4,))
+        lab.ask(4, "SAVE")
+        for who in (4, 1):
+            lab.kill(who)
+        lab.start(4, 1)
+        recording.expect(LEASE_ASK, LEASE)
 
 
 def crash(build: str) -> bytes:
@@ -159,8 +181,10 @@ def main() -> None:
     isolate()
     frames, notice = (HERE / f"{kind}-pollis-{version}.bin" for kind in ("bus", "notice"))
     if not frames.exists():
+        founding(recording, build)
         silences(recording, build)
         failovers(recording, build)
+        restarts(recording, build)
         frames.write_bytes(b"".join(dict.fromkeys(recording.kept.values())))
     if not notice.exists():
         notice.write_bytes(crash(build))

@@ -62,8 +62,8 @@ class Background(threading.Thread, abc.ABC):
 class Repeating(Background):
     """A Background whose turn is a function."""
 
-    def __init__(self, work: Callable[[], object]) -> None:
-        super().__init__(work.__name__)
+    def __init__(self, work: Callable[[], object], pause_s: float = 0) -> None:
+        super().__init__(work.__name__, pause_s)
         self.work = work
 
     def turn(self) -> None:

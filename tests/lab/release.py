@@ -18,7 +18,7 @@ from lab.resp import Connection, Down, Refusal
 from lab.settings import CACHE, PORT, ROOT
 
 RELEASES = pathlib.Path(ROOT, "tests/golden/releases")
-V0_4_0 = "8b6c63b5"  # the last release, from which a rolling upgrade starts
+LAST = "ae027e9f"  # 0.5.0, from which a rolling upgrade starts
 IN_2100_MS = 4102444800000
 WRITES = (
     "SET string text", "SET number 12345", f"SET mortal text PXAT {IN_2100_MS}", "RPUSH list a b 3",

@@ -38,6 +38,19 @@ def row_of(reply: Sequence[bytes]) -> dict[str, str]:
     return {field.decode(): value.decode() for field, value in zip(reply[::2], reply[1::2])}
 
 
+def typed(connection: Connection) -> tuple[str, Any]:
+    """A reply in RESP2 or RESP3, as its type byte and its contents."""
+    line = connection.line().decode()
+    kind, rest = line[0], line[1:]
+    if kind in "*>%" and rest != "-1":
+        return kind, [typed(connection) for _ in range(int(rest) * (2 if kind == "%" else 1))]
+    if kind in "$=" and rest != "-1":
+        while len(connection.buffer) < int(rest) + 2:
+            connection.more()
+        rest, connection.buffer = connection.buffer[:int(rest)].decode(), connection.buffer[int(rest) + 2:]
+    return kind, rest
+
+
 class WithSentinels(Cluster):
     """Each member's host has a sentinel."""
 

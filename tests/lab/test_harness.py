@@ -2,6 +2,7 @@
 import json
 import os
 import pathlib
+import re
 import shutil
 
 import pytest
@@ -73,14 +74,19 @@ def test_a_run_needs_a_passed_test_and_no_failed_one():
     ("--part live", "a/test_a.py::test_listed[one]", False, 0),
     ("--part twin", "twin/test_twin.py::test_scenario[three-a_story-valkey-9.1]", False, 0),
     ("--part live", "a/test_a.py::test_listed_too[one]", False, 1),
+    ("--part live", "a/test_a.py::test_other_text[one]", False, 1),
     ("--part live", "a/test_b.py::test_listed[one]", False, 1),
     ("--part live", "a/test_a.py::test_listed[one]", True, 1),
     ("--only live", "a/test_a.py::test_listed[one]", False, 1),
-], ids=["listed", "scenario", "longer_name", "other_file", "sanitizer", "ci"])
+], ids=["listed", "scenario", "longer_name", "other_text", "other_file", "sanitizer", "ci"])
 def test_only_the_long_tier_passes_with_a_known_failure(tmp_path, monkeypatch, options, name, sanitizer, status):
     table = tmp_path / "failures.tsv"
-    table.write_text("test\tcause\na/test_a.py::test_listed\tA slow disk.\ntwin/story_a.py::a_story\tOverload.\n")
-    found = [results.Result("other", "passed"), results.Result(name, "failed", sanitizer=sanitizer)]
+    table.write_text("test\ttext\tcause\n"
+                     "a/test_a.py::test_listed\tnot within \\d+ s: saved\tA slow disk.\n"
+                     "a/test_a.py::test_other_text\tConnection reset\tA stall.\n"
+                     "twin/story_a.py::a_story\tnot within\tOverload.\n")
+    detail = "AssertionError: not within 10 s: saved"
+    found = [results.Result("other", "passed"), results.Result(name, "failed", detail=detail, sanitizer=sanitizer)]
     monkeypatch.setattr(tiers, "KNOWN_FAILURES", table)
     monkeypatch.setattr(tiers, "LOGS", tmp_path / "logs")
     monkeypatch.setattr(tiers, "TIMES", tmp_path / "times.txt")
@@ -90,10 +96,11 @@ def test_only_the_long_tier_passes_with_a_known_failure(tmp_path, monkeypatch, o
     assert tiers.main() == status
 
 
-def test_each_known_failure_names_a_test():
+def test_each_known_failure_names_a_test_and_a_text():
     for row in results.known_failures(tiers.KNOWN_FAILURES):
-        path, name = row.split("::")
+        path, name = row.test.split("::")
         assert f"def {name}(" in pathlib.Path(ROOT, "tests", path).read_text(), row
+        assert not re.search(row.text, "AssertionError: another failure"), row
 
 
 def test_wait_until_fails_when_its_time_is_over():

@@ -19,7 +19,7 @@ foreach name : [
   'deaf_long_timeout', 'silence_after_restart', 'meet_late_link', 'stock_siblings', 'stock_winner',
   'collision_replaced', 'collision_failed_source', 'collision_restarted_source',
   'vote_retracted_epoch', 'handover_late_voters', 'demoted_slow_disk', 'slot_leaves_during_save',
-  'successor_omits_slot',
+  'successor_omits_slot', 'missed_move', 'missed_move_later_epoch', 'missed_move_by_witness',
   'takeover_zone_returns', 'takeover_after_failed_election', 'winner_cut_during_save', 'handover_stops_one_shard',
   'handover_primary_lost', 'handover_new_addresses', 'lost_winner', 'winner_reboots',
   'absent_replica', 'absent_with_more', 'absent_returns', 'absent_sibling', 'absent_cache',

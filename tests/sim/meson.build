@@ -1,7 +1,8 @@
 # Simulators: virtual time, faults drawn from a seed.
 # The suite brief has a part of the seeds of the suite full. scripts/test runs brief. --all runs full
 # in the release build, and brief in the sanitized one, which takes 5 to 9 times as long for a seed.
-# It runs the suite scripted only in the sanitized build. --long runs what --all omits.
+# It runs the suite scripted only in the sanitized build. --long runs the suite more, and all else
+# that --all omits.
 
 unsanitized = get_option('b_sanitize') == 'none'
 # With these, a sanitized build does not repeat the seeds of the release build.

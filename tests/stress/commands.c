@@ -363,7 +363,7 @@ open_lcore(struct run *run, unsigned member, struct server_options options)
 	options.allocator = &lcore->allocator;
 	options.data = &lcore->data;
 	options.group = &run->group;
-	options.member = member;
+	options.number = member;
 	options.seed = options.seed * LCORES + member;
 	options.shares_cores = member % 2 == 0;
 	options.hooks.lcore.owner = lcore;
@@ -397,7 +397,7 @@ limit_memory(struct run *run, const char *policy)
 	for (unsigned i = 0; i < LCORES; i++) {
 		configure(server_config(run->lcores[i].server), "maxmemory", text);
 		configure(server_config(run->lcores[i].server), "maxmemory-policy", policy);
-		server_config_changed(run->lcores[i].server);
+		server_config_changed(run->lcores[i].server, APPLY_SERVER);
 	}
 	run->loses_accounts = strncmp(policy, "allkeys", 7) == 0;
 }

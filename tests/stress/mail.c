@@ -108,7 +108,7 @@ ping(struct run *run, unsigned self)
 	unsigned next = 1 - self;
 	prng_seed(&prng, self);
 	if (self == 0)
-		mail_send(run->mailboxes, 0, next, MAIL_QUIESCE, now_us(), 0);
+		THREADS_CHECK(mail_send(run->mailboxes, 0, next, MAIL_QUIESCE, now_us(), 0));
 	for (unsigned i = 0; i < PINGS;) {
 		struct mail mail;
 		if (mail_receive(run->mailboxes, self, &mail, 1) == 0) {
@@ -119,7 +119,8 @@ ping(struct run *run, unsigned self)
 		linger(&prng);
 		i++;
 		if (i < PINGS || self != 0)
-			mail_send(run->mailboxes, self, next, MAIL_QUIESCE, now_us(), i);
+			THREADS_CHECK(
+				mail_send(run->mailboxes, self, next, MAIL_QUIESCE, now_us(), i));
 	}
 }
 

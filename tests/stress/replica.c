@@ -36,13 +36,13 @@ begin(void *(*lcore)(void *member))
 		allocator_init_libc(&allocators[i]);
 	fixture = server_fixture_open_with(LCORES, allocators);
 	for (unsigned i = 0; i < LCORES; i++) {
-		fixture->group.members[i]->hooks.process.ticks = uneven_ticks;
-		fixture->group.members[i]->hooks.process.ticks_per_us = 1;
+		fixture->group.servers[i]->hooks.process.ticks = uneven_ticks;
+		fixture->group.servers[i]->hooks.process.ticks_per_us = 1;
 	}
 	stops = false;
 	for (unsigned i = 1; i < LCORES; i++)
 		ck_assert_int_eq(
-			pthread_create(&threads[i], NULL, lcore, fixture->group.members[i]), 0);
+			pthread_create(&threads[i], NULL, lcore, fixture->group.servers[i]), 0);
 }
 
 static void
@@ -214,12 +214,12 @@ START_TEST(readers_see_the_order_of_the_stream_and_the_end_is_that_of_one_thread
 	static struct replay_plan plan;
 	write_stream();
 	struct server_fixture *alone = server_fixture_open(1);
-	apply_stream(alone->group.members[0], NULL);
+	apply_stream(alone->group.servers[0], NULL);
 	begin(read_and_apply);
-	apply_stream(fixture->group.members[0], &plan);
+	apply_stream(fixture->group.servers[0], &plan);
 	stop();
 	for (unsigned i = 0; i < COUNTERS; i++)
-		ck_assert_int_eq(read_counter(fixture->group.members[0], i), ROUNDS);
+		ck_assert_int_eq(read_counter(fixture->group.servers[0], i), ROUNDS);
 	ck_assert_str_eq(say(fixture, "DEBUG DIGEST"), say(alone, "DEBUG DIGEST"));
 	ck_assert(fixture->reply[0] == '+');
 	ck_assert_uint_gt(batch.commands, 0);

@@ -129,7 +129,7 @@ main(void)
 							       .config = &config,
 							       .allocator = &lcore->allocator,
 							       .group = &run.group,
-							       .member = i,
+							       .number = i,
 							       .seed = i + 1,
 							       .version = "0"});
 		THREADS_CHECK(lcore->server != NULL);

@@ -251,9 +251,10 @@ class Node:
     # ---- operators ----
 
     def replicate(self, primary):
-        """CLUSTER REPLICATE, or REPLICAOF outside of a cluster, and until the link is up."""
+        """CLUSTER REPLICATE, or REPLICAOF outside of a cluster, and until the link is up. A node that has just joined a cluster serves only
+        when gossip has brought it all shards."""
         self.ask(*(("CLUSTER", "REPLICATE", primary.id()) if self.stage.tell.cluster else ("REPLICAOF", *primary.address)))
-        wait_until(lambda: self.follows(primary), f"{self} follows {primary}")
+        wait_until(lambda: self.follows(primary) and self.serves(), f"{self} follows {primary}, and serves")
 
     def want_password(self, password):
         """From now on, and its replicas have to come again. "": none."""

@@ -51,7 +51,7 @@ has_open_slot(const struct slot_table *slots)
 static bool
 is_replica(const struct slot_table *slots)
 {
-	return node_role(slot_table_mode(slots)) != ROLE_PRIMARY;
+	return role_in(slot_table_mode(slots)) != ROLE_PRIMARY;
 }
 
 bool

@@ -58,18 +58,12 @@ jobs_add(struct jobs *jobs, const struct job *model, uint64_t unix_ms)
 	return job;
 }
 
-static struct span
-name_of(const struct job *job)
-{
-	return (struct span){(const uint8_t *)job->name, JOB_NAME_LEN};
-}
-
 struct job *
 jobs_find(const struct jobs *jobs, struct span name)
 {
 	struct job *job;
 	TAILQ_FOREACH (job, &jobs->list, link)
-		if (span_equal(name, name_of(job)))
+		if (span_equal(name, job_name(job)))
 			break;
 	return job;
 }
@@ -101,7 +95,7 @@ jobs_slots(const struct jobs *jobs, enum job_direction direction, struct slot_bi
 	memset(map, 0, sizeof(*map));
 	TAILQ_FOREACH (job, &jobs->list, link)
 		if (job->direction == direction && job->outcome == JOB_RUNNING)
-			ranges_mark(job->ranges, map, true);
+			ranges_mark(job->ranges, map);
 }
 
 /* ---- one job ---- */

@@ -77,6 +77,13 @@ void jobs_limit(struct jobs *jobs, enum job_protocol protocol, uint64_t most);
 void jobs_slots(const struct jobs *jobs, enum job_direction direction, struct slot_bitmap *map);
 
 void job_draw_name(char name[JOB_NAME_LEN], struct prng *prng);
+
+static inline struct span
+job_name(const struct job *job)
+{
+	return (struct span){(const uint8_t *)job->name, JOB_NAME_LEN};
+}
+
 void job_set_state(struct job *job, const char *state, uint64_t unix_ms);
 /* Sets the message, cut to fit. */
 void job_set_message(struct job *job, const char *format, ...)

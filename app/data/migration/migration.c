@@ -20,7 +20,7 @@ imports(const struct migration_lcore *l)
 bool
 migration_open(struct slot_migration *node)
 {
-	jobs_init(&node->jobs, node->members[0]->repl->allocator);
+	jobs_init(&node->jobs, node->by_server[0]->repl->allocator);
 	return export_open(node) && import_open(node);
 }
 

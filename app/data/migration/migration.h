@@ -26,7 +26,7 @@ struct slot_migration {
 	const struct slot_table *slots;
 	struct exports *exports; /* export/export.h */
 	struct imports *imports; /* import/import.h */
-	struct migration_lcore *members[SERVER_GROUP_MAX];
+	struct migration_lcore *by_server[SERVER_GROUP_MAX];
 	_Atomic uint64_t waited_us; /* when a job last showed a wait (waits.h); 0: never */
 	/* Room for the ranges of the command that runs inside a barrier. */
 	struct slot_range parsed[SLOT_COUNT];
@@ -43,7 +43,7 @@ struct migration_lcore {
 	unsigned sides;
 };
 
-/* Prepares a zeroed node, whose slots and members are set. Returns false without memory. Call
+/* Prepares a zeroed node, whose slots and by_server are set. Returns false without memory. Call
  * migration_close() in both cases, when the lcores have ended. */
 bool migration_open(struct slot_migration *node);
 void migration_close(struct slot_migration *node);

@@ -2,11 +2,9 @@
 #include "app/data/migration/partner.h"
 
 #include <stdio.h>
-#include <string.h>
 
 #include "app/data/migration/checks.h"
 #include "app/db/exec/clients/users.h"
-#include "app/db/exec/node_role.h"
 #include "proto/base/elapsed.h"
 
 #define ASK_AGAIN_US 250000   /* after a question that got no answer */
@@ -111,6 +109,20 @@ partner_has_failed(const struct partner *p)
 	return partner_primary(p, &primary) != PEER_NONE && primary.has_failed;
 }
 
+/* A shard that gives its last slot to a third one follows it there. */
+static bool
+has_joined_third_shard(const struct partner *p, uint32_t node)
+{
+	struct peer root;
+	if (!get_root(peers_of(p), node, &root) || !root.is_primary || !root.has_slots ||
+	    node_id_is_nobody(&root.shard) || node_id_is_nobody(&p->shard))
+		return false;
+	for (uint32_t i = 1; i < atomic_load(&peers_of(p)->count); i++)
+		if (partner_has(p, i))
+			return false;
+	return true;
+}
+
 bool
 partner_is_gone(struct partner *p, uint64_t now_us)
 {
@@ -119,7 +131,8 @@ partner_is_gone(struct partner *p, uint64_t now_us)
 		p->seen_us = now_us;
 		return false;
 	}
-	return partner_is_ours(p, find_node(p, &peer)) ||
+	uint32_t node = find_node(p, &peer);
+	return partner_is_ours(p, node) || has_joined_third_shard(p, node) ||
 	       elapsed(p->seen_us, now_us) > FORGOTTEN_US;
 }
 
@@ -140,22 +153,22 @@ partner_may_have_revoked(const struct migration_lcore *l)
 
 /* The only member of our synchronous shard can win without asking anybody. */
 static bool
-can_win_alone(const struct repl *repl, const struct peer *member)
+can_win_alone(const struct repl *repl, const struct peer *node)
 {
 	const struct roster *roster = &repl->sync_repl.record.roster;
-	return repl->role == REPL_PRIMARY && repl->sync_repl.on && roster->members.count == 1 &&
-	       sync_set_has(&roster->set, &member->id);
+	return !node_follows(repl->group) && repl->sync_repl.on && roster->members.count == 1 &&
+	       sync_set_has(&roster->set, &node->id);
 }
 
 /* A replaced primary will take its view from its successor, and a failed node from those that
  * it has to ask before it can lead. */
 static bool
-is_left_out(const struct partner *p, const struct peer *member, uint32_t leader)
+is_left_out(const struct partner *p, const struct peer *node, uint32_t leader)
 {
 	struct peer latest;
-	return (member->has_failed && !can_win_alone(p->inquiry.lcore->repl->node, member)) ||
-	       (member->is_primary && peers_get(peers_of(p), leader, &latest) &&
-		rank_of(member) < rank_of(&latest));
+	return (node->has_failed && !can_win_alone(p->inquiry.lcore->repl->node, node)) ||
+	       (node->is_primary && peers_get(peers_of(p), leader, &latest) &&
+		rank_of(node) < rank_of(&latest));
 }
 
 /* Nobody replaces a failed primary without slots, except its members with sync-replication. Such a
@@ -262,7 +275,7 @@ send_question(struct partner *p, const struct job *job, unsigned slot, uint64_t 
 	spool_add_word(&c->out, SPAN("CLUSTER"));
 	spool_add_word(&c->out, SPAN("MYID"));
 	spool_add_syncslots(&c->out, imports ? "READY" : "OUTCOME", 2u + imports);
-	spool_add_word(&c->out, (struct span){(const uint8_t *)job->name, JOB_NAME_LEN});
+	spool_add_word(&c->out, job_name(job));
 	spool_add_number(&c->out, slot);
 	if (imports)
 		spool_add_word(&c->out, (struct span){me.id.bytes, NODE_ID_LEN});
@@ -327,8 +340,8 @@ bool
 partner_may_answer(const struct migration_lcore *l)
 {
 	const struct repl *repl = l->repl->node;
-	return node_role(group_mode(repl->group)) == ROLE_PRIMARY && !repl_lead_is_unsure(repl) &&
-	       (atomic_load(&repl->group->closed) & GROUP_NO_SYNC_READS) == 0 &&
+	return node_role(repl->group) == ROLE_PRIMARY &&
+	       server_allows(l->repl->server, ACTION_LEAD | ACTION_READ) &&
 	       atomic_load(&repl->facts->slot_claim.table_is_current) &&
 	       ((atomic_load(&repl->fences.needs) & FENCE_COMMITTED) == 0 ||
 		repl_read_clock(repl) < atomic_load(&repl->fences.lease_until_us));

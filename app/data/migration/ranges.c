@@ -7,10 +7,10 @@
 #include "proto/resp/writer.h"
 
 void
-ranges_mark(struct slot_ranges ranges, struct slot_bitmap *map, bool on)
+ranges_mark(struct slot_ranges ranges, struct slot_bitmap *map)
 {
 	RANGES_FOREACH (slot, ranges)
-		slot_bitmap_set(map, slot, on);
+		slot_bitmap_set(map, slot, true);
 }
 
 unsigned
@@ -129,7 +129,7 @@ ranges_parse_valkey(const struct span *argv, uint32_t argc, uint32_t *next, stru
 			reply_overlap(*out, range, w);
 			return false;
 		}
-		ranges_mark(one, &seen, true);
+		ranges_mark(one, &seen);
 		out->at[out->count++] = range;
 	}
 	if (out->count == 0)
@@ -148,7 +148,7 @@ add_range(struct slot_range range, struct slot_bitmap *seen, struct resp_writer 
 			    range.first, range.last);
 	else if (twice != SLOT_COUNT)
 		resp_errorf(w, "ERR Slot %u specified multiple times", twice);
-	ranges_mark(one, seen, true);
+	ranges_mark(one, seen);
 	return range.first <= range.last && twice == SLOT_COUNT;
 }
 

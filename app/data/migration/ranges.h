@@ -28,8 +28,8 @@ struct slot_ranges { /* no two of them overlap */
 		     slot++)
 /* NOLINTEND(bugprone-macro-parentheses) */
 
-/* Sets or clears the bits of all these slots. */
-void ranges_mark(struct slot_ranges ranges, struct slot_bitmap *map, bool on);
+/* Sets the bits of all these slots. */
+void ranges_mark(struct slot_ranges ranges, struct slot_bitmap *map);
 /* Returns the first of these slots that is in map, or SLOT_COUNT. */
 unsigned ranges_first_in(struct slot_ranges ranges, const struct slot_bitmap *map);
 /* Writes "0-5 9-9" without a zero, and returns its length. text has RANGE_TEXT_MAX bytes for each

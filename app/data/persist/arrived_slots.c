@@ -54,7 +54,8 @@ arrived_slots_watch(struct persist_lcore *first)
 		return;
 	a->unsaved_since_us = 0;
 	if (config->save_points.count == 0 || config->appendonly || node->file.scheduled ||
-	    rdb_file_is_loading(first) || rdb_file_changes(node) == node->file.changes_saved)
+	    !server_allows(first->server, ACTION_SAVE) ||
+	    rdb_file_changes(node) == node->file.changes_saved)
 		return;
 	a->allowed_at_us = now_us + INTERVAL_US;
 	rdb_file_schedule(&node->file, "Slots have moved to this shard. Saving...",

@@ -162,7 +162,7 @@ bool
 kept_file_wants_barrier(const struct persist_lcore *l)
 {
 	const struct persist *node = l->node;
-	return l->self == 1 && node->kept.wanted.kind != KEPT_NOTHING &&
+	return node->kept.wanted.kind != KEPT_NOTHING &&
 	       server_now_us(l->server) >= node->kept.begin_at_us &&
 	       !snapshot_file_is_busy(&node->kept.out) && !snapshot_is_under_way(&node->snapshot);
 }
@@ -183,8 +183,6 @@ kept_file_act(struct persist_lcore *l)
 	const struct config *config = server_config(l->server);
 	struct kept_file *k = &l->node->kept;
 	char name[DISK_PATH_MAX], text[CAUSE_SIZE];
-	if (!kept_file_wants_barrier(l))
-		return;
 	k->taken = k->wanted;
 	kept_file_withdraw(k);
 	if (!start_helper(l->node)) {
@@ -207,9 +205,9 @@ kept_file_turn(struct persist_lcore *first)
 }
 
 bool
-kept_file_has_work(const struct kept_file *k)
+kept_file_has_work(const struct persist_lcore *first)
 {
-	return k->out.disk != NULL && disk_waiting(k->out.disk);
+	return first->node->kept.out.disk != NULL && disk_waiting(first->node->kept.out.disk);
 }
 
 void

@@ -56,14 +56,11 @@ void kept_file_ask_all(struct persist_lcore *l);
 void kept_file_ask_slot(struct persist_lcore *l, uint16_t slot);
 /* Drops a request whose keys are deleted although its file has not begun. */
 void kept_file_withdraw(struct kept_file *k);
-/* Returns when to look again whether the file can begin, or UINT64_MAX. */
+/* The background job (background.h). Its act begins the file. */
+bool kept_file_turn(struct persist_lcore *first);
 uint64_t kept_file_next_at(const struct persist_lcore *first);
-/* The first returns whether the file can begin, and the second begins it, inside a barrier. */
+bool kept_file_has_work(const struct persist_lcore *first);
 bool kept_file_wants_barrier(const struct persist_lcore *l);
 void kept_file_act(struct persist_lcore *l);
-/* Call this each turn. Returns true if there was work. */
-bool kept_file_turn(struct persist_lcore *first);
-/* Returns whether the helper has finished a job. */
-bool kept_file_has_work(const struct kept_file *k);
 /* Ends the helper, and removes a file that is half written. Call it when the lcores have ended. */
 void kept_file_close(struct kept_file *k);

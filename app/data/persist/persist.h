@@ -15,6 +15,7 @@
 #include "app/data/persist/aof/aof_steps.h"
 #include "app/data/persist/aof/outdated_aof.h"
 #include "app/data/persist/arrived_slots.h"
+#include "app/data/persist/background.h"
 #include "app/data/persist/departed_slots.h"
 #include "app/data/persist/file_pieces.h"
 #include "app/data/persist/kept_file.h"
@@ -22,6 +23,7 @@
 #include "app/data/persist/pile.h"
 #include "app/data/persist/rdb/rdb_file.h"
 #include "app/data/persist/rdb/rdb_load.h"
+#include "app/data/persist/recall_file.h"
 #include "app/data/persist/replaced_files.h"
 #include "app/data/persist/shutdown.h"
 #include "app/data/persist/snapshot.h"
@@ -54,15 +56,10 @@ struct persist_hooks {
 	/* Clears the slots of a file's list that have not departed (departed_slots.h). Returns
 	 * false, and changes nothing, until the control lcore has published its view. */
 	bool (*narrow_to_departed)(const void *replication, struct shard_slots *saved);
-	/* Returns whether a full sync has yet to bring keys that were deleted for it. */
-	bool (*dataset_is_partial)(const void *replication);
 	/* Fills in the stream and the room. */
 	void (*describe_room)(const void *replication, struct memory_use *use);
-	/* Returns whether the replication offset must not move. */
-	bool (*writes_paused)(const void *replication);
-	/* Called inside a barrier when a shutdown begins, before and after writes are paused. */
+	/* Called inside a barrier when a shutdown begins, before writes are paused. */
 	void (*shutdown_begins)(void *replication);
-	void (*shutdown_paused_writes)(void *replication);
 	/* Called each turn of a shutdown until it returns true: the replicas have caught up, or
 	 * shutdown.until_us has passed. */
 	bool (*replicas_are_done)(void *replication);
@@ -77,6 +74,7 @@ struct persist {
 	struct file_pieces pieces; /* of the file that data lcore 1 reads, or writes for a sync */
 	struct replaced_files replaced;
 	struct kept_file kept;
+	struct recall_file recall;
 	struct arrived_slots arrived;
 	struct departed_slots departed;
 	struct outdated_aof outdated;
@@ -88,7 +86,7 @@ struct persist {
 	const struct clock *clock;
 	struct idle *idles; /* of the data lcores */
 	unsigned lcores;
-	struct persist_lcore *members[MAIL_LCORES_MAX]; /* members[0] is data lcore 1 */
+	struct persist_lcore *by_server[MAIL_LCORES_MAX]; /* [0] is data lcore 1 */
 };
 
 struct persist_lcore {
@@ -127,6 +125,9 @@ bool persist_turn(struct persist_lcore *l, uint64_t now_us);
 uint64_t persist_next_at(const struct persist_lcore *l);
 /* Returns whether persist_turn() has work now. The lcore checks this before it sleeps. */
 bool persist_has_work(const struct persist_lcore *l);
+/* These say whether a job wants a barrier, and run one step of that barrier (background.h). */
+bool persist_wants_barrier(const struct persist_lcore *l);
+void persist_act(struct persist_lcore *l, enum barrier_step step);
 /* Handles a part of a snapshot or a signal. Returns false for any other mail. */
 bool persist_mail(struct persist_lcore *l, const struct mail *mail);
 

@@ -2,7 +2,6 @@
 #include "app/data/persist/pile.h"
 
 #include "app/data/persist/persist.h"
-#include "app/db/exec/memory.h"
 #include "proto/base/elapsed.h"
 
 #define STALL_US UINT64_C(1000000)

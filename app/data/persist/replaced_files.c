@@ -20,12 +20,13 @@ static void
 report(const char *path, const char *kept, int result)
 {
 	if (result == 0)
-		log_warning("A full sync replaces the keys that were loaded at startup. %s is kept "
-			    "as %s: remove that when it is no longer needed",
-			    path, kept);
+		log_warning(
+			"Another node's data replaces the keys that were loaded at startup. %s is "
+			"kept as %s: remove that when it is no longer needed",
+			path, kept);
 	else
-		log_warning("A full sync replaces the keys that were loaded at startup. %s could "
-			    "not be kept as %s: %s",
+		log_warning("Another node's data replaces the keys that were loaded at startup. %s "
+			    "could not be kept as %s: %s",
 			    path, kept, strerrordesc_np(-result));
 }
 

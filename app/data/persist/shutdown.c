@@ -4,7 +4,6 @@
 #include "app/data/persist/persist.h"
 #include "app/db/exec/admit/redirect.h"
 #include "app/db/exec/admit/refusal.h"
-#include "app/db/exec/node_role.h"
 #include "app/db/exec/parts.h"
 #include "app/db/exec/text.h"
 #include "app/db/exec/tracking/tracking.h"
@@ -44,8 +43,8 @@ stay(struct persist_lcore *l, enum shutdown_event why)
 	l->wakes_control = true;
 	set_state(&node->shutdown, SHUTDOWN_IDLE);
 	node->shutdown.words = 0;
-	atomic_store(&node->group->shutting_down, false);
-	atomic_store(&node->group->hands_over, false);
+	stops_set(node->group, STOP_SHUTDOWN, false);
+	stops_set(node->group, STOP_HANDOVER, false);
 	atomic_store(&node->shutdown.given_up, node->shutdown.asked);
 }
 
@@ -83,7 +82,7 @@ begin_redirecting(struct persist_lcore *first, enum shutdown_state state, uint64
 	set_state(shutdown, state);
 	shutdown->step_until_us = until_us;
 	for (unsigned i = 0; i < group->count; i++)
-		redirect_begin_sweep(group->members[i]);
+		redirect_begin_sweep(group->servers[i]);
 	atomic_store(&shutdown->untold, (UINT32_C(1) << group->count) - 1);
 	publish_event(first->node, SHUTDOWN_EVENT_REDIRECTING);
 	notes_add(first->notes, NOTE_NOTICE,
@@ -98,8 +97,8 @@ untold_bit(const struct persist_lcore *l)
 	       (UINT32_C(1) << (l->self - 1));
 }
 
-void
-shutdown_watch_clients(struct persist_lcore *l)
+static void
+watch_clients(struct persist_lcore *l)
 {
 	uint32_t bit = untold_bit(l);
 	if (bit != 0 && redirect_has_told_all(l->server))
@@ -109,7 +108,7 @@ shutdown_watch_clients(struct persist_lcore *l)
 static bool
 is_urgent(const struct persist *node)
 {
-	return (node->shutdown.words & SHUTDOWN_NOW) || group_must_exit(node->group);
+	return (node->shutdown.words & SHUTDOWN_NOW) || group_has(node->group, STOP_MUST_EXIT);
 }
 
 static bool
@@ -125,7 +124,7 @@ still_redirects(const struct persist_lcore *first)
 	if (atomic_load(&shutdown->untold) != 0 && !is_missed)
 		return true;
 	for (unsigned i = 0; i < group->count; i++)
-		if (elapsed(counter_read(&server_refusals(group->members[i])->moved_at_us),
+		if (elapsed(counter_read(&server_refusals(group->servers[i])->moved_at_us),
 			    first->now_us) < QUIET_US)
 			return true;
 	return elapsed(atomic_load(&group->slots->lost_at_us), first->now_us) < QUIET_US;
@@ -162,7 +161,7 @@ decide_handover(struct persist *node)
 {
 	if ((node->shutdown.words & SHUTDOWN_FAILOVER) && serves_slots(node->group->slots) &&
 	    !node->load.under_way)
-		atomic_store(&node->group->hands_over, true);
+		stops_set(node->group, STOP_HANDOVER, true);
 }
 
 /* A node that was elected while it lingered needs the whole timeout for its replicas. */
@@ -179,8 +178,8 @@ begin_waiting(struct persist_lcore *first)
 		shutdown->until_us = server_now_us(first->server) + timeout_us(first);
 	decide_handover(node);
 	node->hooks->shutdown_begins(first->replication);
-	atomic_store(&node->group->shutting_down, true);
-	node->hooks->shutdown_paused_writes(first->replication);
+	stops_set(node->group, STOP_SHUTDOWN, true);
+	stops_settle_all(first->server);
 }
 
 const char *
@@ -199,14 +198,14 @@ shutdown_ask(struct persist_lcore *first, unsigned words)
 			stay(first, SHUTDOWN_EVENT_ABORTED);
 		return NULL;
 	}
-	if (group_must_exit(node->group))
+	if (group_has(node->group, STOP_MUST_EXIT))
 		words |= SHUTDOWN_NOSAVE | SHUTDOWN_FORCE;
 	else if (is_unsafe(first, words))
 		return ERROR_REFUSED;
 	shutdown->words = (shutdown->words & ~(unsigned)SHUTDOWN_ABORT) | words;
 	if (shutdown->state == SHUTDOWN_WAITING)
 		decide_handover(node);
-	if ((words & SHUTDOWN_NOW) && group_must_exit(node->group))
+	if ((words & SHUTDOWN_NOW) && group_has(node->group, STOP_MUST_EXIT))
 		shutdown->until_us = 0; /* a signal on another lcore may have been obeyed first */
 	if (shutdown->state != SHUTDOWN_IDLE)
 		return NULL;
@@ -227,7 +226,7 @@ shutdown_ask(struct persist_lcore *first, unsigned words)
 void
 shutdown_ask_later(struct persist_lcore *l, unsigned words)
 {
-	if (l->shutdown_asked && group_must_exit(l->node->group))
+	if (l->shutdown_asked && group_has(l->node->group, STOP_MUST_EXIT))
 		words |= l->shutdown_words;
 	l->shutdown_asked = true;
 	l->shutdown_words = words;
@@ -239,7 +238,8 @@ shutdown_ask_while_busy(void *persist_lcore, unsigned words)
 	struct persist_lcore *l = persist_lcore;
 	if (is_unsafe(l, words) || (!(words & SHUTDOWN_FORCE) && aof_refuses_shutdown(l, false)))
 		return ERROR_REFUSED;
-	atomic_fetch_or(&l->node->group->closed, GROUP_MUST_EXIT);
+	stops_count_script(l->node->group, 1); /* as one that never ends */
+	stops_set(l->node->group, STOP_MUST_EXIT, true);
 	shutdown_ask_later(l, words);
 	return NULL;
 }
@@ -255,12 +255,12 @@ shutdown_act(struct persist_lcore *l)
 {
 	struct shutdown *shutdown = &l->node->shutdown;
 	if (l->shutdown_asked)
-		shutdown_ask(l->node->members[0], l->shutdown_words);
+		shutdown_ask(l->node->by_server[0], l->shutdown_words);
 	l->shutdown_asked = false;
 	if (!shutdown_wants_barrier(l))
 		return;
 	if (shutdown->state == SHUTDOWN_WAITING) {
-		atomic_store(&l->node->group->hands_over, true);
+		stops_set(l->node->group, STOP_HANDOVER, true);
 		tracking_note_flush(l->server);
 		begin_redirecting(l, SHUTDOWN_REDIRECTING, shutdown->until_us);
 	} else if (is_unsafe(l, shutdown->words)) {
@@ -284,7 +284,7 @@ static void
 await_successor(struct persist_lcore *first)
 {
 	struct shutdown *shutdown = &first->node->shutdown;
-	bool replaced = group_has_handed_over(first->node->group);
+	bool replaced = group_has(first->node->group, STOP_HANDED_OVER);
 	uint64_t more_us = shutdown->words & SHUTDOWN_ABORT ? ATTEMPT_US - HANDOVER_US : 0;
 	if (!replaced && first->now_us < shutdown->step_until_us + more_us)
 		return;
@@ -306,7 +306,7 @@ static bool
 saves(const struct persist_lcore *l)
 {
 	unsigned words = l->node->shutdown.words;
-	if ((words & SHUTDOWN_NOSAVE) || rdb_file_is_loading(l))
+	if ((words & SHUTDOWN_NOSAVE) || !server_allows(l->server, ACTION_SAVE))
 		return false;
 	return (words & SHUTDOWN_SAVE) || server_config(l->server)->save_points.count > 0;
 }
@@ -359,6 +359,7 @@ static void
 save_or_go(struct persist_lcore *first)
 {
 	struct shutdown *shutdown = &first->node->shutdown;
+	shutdown->save = 0;
 	if (aof_refuses_shutdown(first, (shutdown->words & SHUTDOWN_FORCE) != 0)) {
 		stay(first, SHUTDOWN_EVENT_AOF_INCOMPLETE);
 	} else if (saves(first)) {
@@ -370,8 +371,8 @@ save_or_go(struct persist_lcore *first)
 	}
 }
 
-void
-shutdown_turn(struct persist_lcore *first)
+static void
+take_step(struct persist_lcore *first)
 {
 	struct persist *node = first->node;
 	struct shutdown *shutdown = &node->shutdown;
@@ -385,7 +386,7 @@ shutdown_turn(struct persist_lcore *first)
 		shutdown->step_is_due = !still_redirects(first) && !awaits_migrate(first);
 		break;
 	case SHUTDOWN_WAITING:
-		if (shutdown->had_slots && node_role(group_mode(node->group)) == ROLE_REPLICA)
+		if (shutdown->had_slots && node_role(node->group) == ROLE_REPLICA)
 			shutdown->step_is_due = true;
 		else if (!aof_delays_shutdown(node) &&
 			 node->hooks->replicas_are_done(first->replication))
@@ -401,8 +402,8 @@ shutdown_turn(struct persist_lcore *first)
 	case SHUTDOWN_SAVING:
 		end_full_sync(node);
 		/* The save is given up, or a full sync has deleted the keys before it began. */
-		if (group_must_exit(node->group) ||
-		    (node->file.scheduled && rdb_file_is_loading(first))) {
+		if (group_has(node->group, STOP_MUST_EXIT) ||
+		    (node->file.scheduled && !server_allows(first->server, ACTION_SAVE))) {
 			go(first);
 			break;
 		}
@@ -415,6 +416,15 @@ shutdown_turn(struct persist_lcore *first)
 			go(first);
 		break;
 	}
+}
+
+bool
+shutdown_turn(struct persist_lcore *l)
+{
+	watch_clients(l);
+	if (l->self == 1)
+		take_step(l);
+	return false;
 }
 
 uint64_t

@@ -113,14 +113,10 @@ const char *shutdown_ask_while_busy(void *persist_lcore, unsigned words);
 void shutdown_end_snapshots(struct persist *node);
 /* Inside a barrier, in WAITING: a replica is being asked to take over. */
 void shutdown_hand_over(struct persist_lcore *first);
-/* Each turn of data lcore 1: takes the next step when it is due. */
-void shutdown_turn(struct persist_lcore *first);
-/* Each turn of each data lcore: finds out whether its clients have been redirected. */
-void shutdown_watch_clients(struct persist_lcore *l);
-bool shutdown_wants_barrier(const struct persist_lcore *l);
-/* Inside a barrier: begins the shutdown that a signal has asked for, or takes the next step. */
-void shutdown_act(struct persist_lcore *l);
-/* Returns when this lcore's next turn is due, in monotonic microseconds; UINT64_MAX if never. */
+/* The background job (background.h). Its act also begins the shutdown that a signal asks for. */
+bool shutdown_turn(struct persist_lcore *l);
 uint64_t shutdown_next_at(const struct persist_lcore *l);
+bool shutdown_wants_barrier(const struct persist_lcore *l);
+void shutdown_act(struct persist_lcore *l);
 /* Appends the line of INFO server about a shutdown in progress. */
 void shutdown_info(const struct persist_lcore *l, struct text *out);

@@ -2,7 +2,6 @@
  * of Redis's failoverCommand() and updateFailoverStatus(). */
 #include "app/data/repl/failover.h"
 
-#include <stdio.h>
 #include <string.h>
 #include <strings.h>
 
@@ -130,7 +129,7 @@ refusal_of(const struct repl *repl, const struct request *r, const struct replic
 	}
 	if (repl->failover.state != FAILOVER_NONE)
 		return "ERR FAILOVER already in progress.";
-	if (repl_role_shown(repl) == REPL_REPLICA)
+	if (node_shows_replica(repl->group))
 		return "ERR FAILOVER is not valid when server is a replica.";
 	if (count == 0)
 		return "ERR FAILOVER requires connected replicas.";
@@ -162,8 +161,8 @@ begin(struct repl_lcore *l, const struct request *r, const struct replica_entry 
 	} else {
 		notes_add(l->notes, NOTE_NOTICE, "FAILOVER requested to any replica.");
 	}
-	atomic_store(&l->node->facts->paused_until_us, pause_until_us(f));
-	repl_settle_everywhere(l);
+	atomic_store(&l->node->group->failover_until_us, pause_until_us(f));
+	stops_settle_all(l->server);
 }
 
 void
@@ -196,14 +195,14 @@ uint64_t
 failover_next_at(const struct repl_lcore *l)
 {
 	const struct failover *f = &l->node->failover;
-	return l->self == 1 && f->state == FAILOVER_WAITING ? f->until_us : UINT64_MAX;
+	return f->state == FAILOVER_WAITING ? f->until_us : UINT64_MAX;
 }
 
 bool
 failover_wants_barrier(const struct repl_lcore *l)
 {
 	const struct failover *f = &l->node->failover;
-	return l->self == 1 && f->state == FAILOVER_WAITING &&
+	return f->state == FAILOVER_WAITING &&
 	       (server_now_us(l->server) >= f->until_us || find_synced(l->node) != NULL);
 }
 
@@ -211,8 +210,6 @@ void
 failover_act(struct repl_lcore *l)
 {
 	struct failover *f = &l->node->failover;
-	if (!failover_wants_barrier(l))
-		return;
 	const struct replica_entry *synced = find_synced(l->node);
 	if (synced == NULL && !f->force) {
 		give_up(l, "Replica never caught up before timeout");

@@ -28,10 +28,9 @@ struct failover {
 
 /* Runs the command. */
 void failover_call(struct repl_lcore *l, const struct call *call, struct resp_writer *w);
-/* Returns whether failover_act() has work for this lcore. It needs no barrier. */
+/* The background job (background.h). It waits for the target, or for the timeout. */
 bool failover_wants_barrier(const struct repl_lcore *l);
 void failover_act(struct repl_lcore *l);
-/* Returns when the timeout is due, or UINT64_MAX. It needs no barrier. */
 uint64_t failover_next_at(const struct repl_lcore *l);
 /* Ends a failover in progress, if there is one, when the target has answered PSYNC. */
 void failover_answered(struct repl_lcore *l, bool accepted);

@@ -46,7 +46,7 @@ moving_add(struct moving_slots *m, struct span name, bool imports)
 		return NULL;
 	*task = (struct moving_task){.in_use = true, .imports = imports};
 	copy_padded(task->name, sizeof(task->name), name);
-	task->is_recent = m->group != NULL && (group_mode(m->group) & SLOT_MODE_LOADING) == 0;
+	task->is_recent = m->group != NULL && stops_allow(group_stops(m->group), ACTION_USE_KEYS);
 	copy_padded(&task->source, sizeof(task->source), SPAN(""));
 	task->target = task->source;
 	return task;
@@ -67,7 +67,7 @@ number_of(const struct moving_slots *m, const struct moving_task *task)
 static struct server *
 actor_of(const struct moving_slots *m)
 {
-	return m->group->actor != NULL ? m->group->actor : m->group->members[0];
+	return m->group->actor != NULL ? m->group->actor : m->group->servers[0];
 }
 
 static enum slot_claim_side
@@ -84,7 +84,7 @@ moving_mark(struct moving_slots *m, unsigned slot, struct moving_task *task)
 	m->task_of[slot] = number_of(m, task);
 	/* The control lcore may see a claim first, so it must know which slots move. */
 	if (m->slot_claim != NULL)
-		atomic_store(&m->slot_claim->sides[slot], (uint8_t)side_of(task));
+		atomic_store(&m->slot_claim->sides[slot], side_of(task));
 	if (m->group != NULL)
 		keyspace_hide_slot(server_keys(actor_of(m)), (uint16_t)slot,
 				   task != NULL && task->imports && !task->decided);

@@ -8,19 +8,17 @@
 #include <string.h>
 
 #include "app/db/exec/feed.h"
-#include "app/db/exec/node_role.h"
 #include "app/sys/threads/clock.h"
 #include "proto/base/bytes.h"
 #include "proto/base/elapsed.h"
 
-#define BACKLOG_POLL_US 900000      /* a sleeping node checks repl-backlog-ttl once a second */
 #define DISK_POLL_US    1000        /* while writes wait for the append-only file */
 #define BACKLOG_DEFAULT (1u << 20)  /* of repl-backlog-size */
 #define BACKLOG_LEAST   (16u << 10) /* as in Redis */
 
 /* The digits of an id from which on it has the low bits of the offset at which it was drawn,
  * and the parts of a stamp. Those before them are random. */
-enum { ID_START_AT = 8, ID_TERM_AT = 16, ID_SHARD_AT = 32 };
+enum { ID_START_AT = 8, ID_GENERATION_AT = 16, ID_SHARD_AT = 32 };
 
 static void
 put_digits(char *id, unsigned from, unsigned end, uint64_t number)
@@ -41,18 +39,18 @@ read_digits(const char *id, unsigned from, unsigned end)
 struct history_stamp
 repl_id_stamp(const char id[REPL_ID_LEN])
 {
-	return (struct history_stamp){read_digits(id, ID_TERM_AT, ID_SHARD_AT),
+	return (struct history_stamp){read_digits(id, ID_GENERATION_AT, ID_SHARD_AT),
 				      (uint32_t)read_digits(id, ID_SHARD_AT, REPL_ID_LEN)};
 }
 
 uint64_t
-repl_term_start(const struct repl *repl)
+repl_generation_start(const struct repl *repl)
 {
 	if (repl->second_offset == 0 ||
 	    repl_id_stamp(repl->id).shard != repl_id_stamp(repl->id2).shard)
 		return 0;
 	uint64_t taken_at = repl->second_offset - 1;
-	uint32_t lag = (uint32_t)(read_digits(repl->id, ID_START_AT, ID_TERM_AT) - taken_at);
+	uint32_t lag = (uint32_t)(read_digits(repl->id, ID_START_AT, ID_GENERATION_AT) - taken_at);
 	return lag <= INT32_MAX ? taken_at + lag : 0;
 }
 
@@ -62,9 +60,9 @@ repl_new_id(struct repl *repl, struct prng *prng)
 	for (unsigned i = 0; i < REPL_ID_LEN; i++)
 		repl->id[i] = "0123456789abcdef"[prng_below(prng, 16)];
 	repl->id[REPL_ID_LEN] = '\0';
-	if (repl->stamp.term != 0) {
-		put_digits(repl->id, ID_START_AT, ID_TERM_AT, stream_end(&repl->stream));
-		put_digits(repl->id, ID_TERM_AT, ID_SHARD_AT, repl->stamp.term);
+	if (repl->stamp.generation != 0) {
+		put_digits(repl->id, ID_START_AT, ID_GENERATION_AT, stream_end(&repl->stream));
+		put_digits(repl->id, ID_GENERATION_AT, ID_SHARD_AT, repl->stamp.generation);
 		put_digits(repl->id, ID_SHARD_AT, REPL_ID_LEN, repl->stamp.shard);
 	}
 }
@@ -76,7 +74,7 @@ repl_id_digest(const struct repl *repl)
 	for (unsigned i = 0; i < REPL_ID_LEN; i += sizeof(digest))
 		digest = digest * 31 + load_be64((const uint8_t *)repl->id + i);
 	/* A crash notice of this process must not pass for one of the process that led this id. */
-	return digest + repl->owes_history;
+	return digest + group_has(repl->group, STOP_OWES_HISTORY);
 }
 
 uint64_t
@@ -99,59 +97,9 @@ repl_init(struct repl *repl, const struct stream_memory *memory, uint64_t backlo
 }
 
 struct repl_lcore *
-repl_of(const struct repl *repl, unsigned member)
+repl_of(const struct repl *repl, unsigned number)
 {
-	return server_hooks(repl->group->members[member])->repl.owner;
-}
-
-/* True while the file is loaded, when there is no offset yet; and until our role is certain, so
- * that replicas can go on where the file ends. True from the moment a primary is told to become a
- * replica, because its new primary would not know what it appended. */
-bool
-repl_lead_is_unsure(const struct repl *repl)
-{
-	return repl->restored || repl->owes_history || repl_facts_undecided(repl->facts) ||
-	       sync_repl_is_silent(repl) || node_role(group_mode(repl->group)) == ROLE_DEMOTING ||
-	       (atomic_load_explicit(&repl->group->closed, memory_order_relaxed) & GROUP_LOADING) !=
-		       0;
-}
-
-/* During a manual failover and a shutdown, replicas wait for an offset that does not move. */
-bool
-repl_writes_paused(const struct repl_lcore *l)
-{
-	return repl_facts_paused(l->node->facts, l->now_us) || repl_lead_is_unsure(l->node) ||
-	       atomic_load_explicit(&l->node->group->shutting_down, memory_order_relaxed);
-}
-
-/* A replica's keys expire when its primary says so. While the offset must not move, or writes are
- * paused by CLIENT PAUSE, no key expires (Redis: expireIfNeeded()). */
-static void
-settle_keys(const struct repl_lcore *l, struct server *server, bool writes_paused)
-{
-	server_set_writes_paused(server, writes_paused);
-	keyspace_keep_expired(server_keys(server), l->node->role == REPL_REPLICA || writes_paused ||
-							   server_config(server)->import_mode);
-}
-
-static bool
-writes_are_paused(const struct repl_lcore *l)
-{
-	return repl_writes_paused(l) || server_pause_level(l->server) != PAUSE_NONE;
-}
-
-void
-repl_settle(const struct repl_lcore *l)
-{
-	settle_keys(l, l->server, writes_are_paused(l));
-}
-
-void
-repl_settle_everywhere(const struct repl_lcore *l)
-{
-	bool paused = writes_are_paused(l);
-	for (unsigned i = 0; i < l->node->lcores; i++)
-		settle_keys(l, l->node->group->members[i], paused);
+	return server_hooks(repl->group->servers[number])->repl.owner;
 }
 
 void
@@ -161,8 +109,8 @@ repl_feed_everywhere(const struct repl_lcore *l, bool on)
 	if (on)
 		repl->backlog = true;
 	for (unsigned i = 0; i < repl->lcores; i++)
-		server_feed(repl->group->members[i])->on = on;
-	repl_settle_everywhere(l);
+		server_feed(repl->group->servers[i])->on = on;
+	stops_settle_all(l->server);
 }
 
 /* With sync-replication a node is whole after a restart only if its file and its note name the same
@@ -179,11 +127,12 @@ static bool
 history_is_due(const struct repl_lcore *l)
 {
 	const struct repl *repl = l->node;
-	return l->self == 1 && repl->owes_history && !repl_facts_undecided(repl->facts);
+	return l->self == 1 && group_has(repl->group, STOP_OWES_HISTORY) &&
+	       server_allows(l->server, ACTION_NEW_HISTORY);
 }
 
-bool
-repl_role_is_due(const struct repl_lcore *l)
+static bool
+role_is_due(const struct repl_lcore *l)
 {
 	const struct repl *repl = l->node;
 	struct role_change change;
@@ -201,26 +150,13 @@ take_role(struct repl_lcore *l)
 	struct role_change change;
 	uint32_t version = repl_facts_role(l->node->facts, &change);
 	if (version == 0 || promotion_waits(l->node, &change)) {
-		rdb_file_act(l->persist);
+		persist_act(l->persist, STEP_SNAPSHOT);
 		return false;
 	}
 	if (!repl_change_role(l, &change))
 		return false;
 	atomic_store_explicit(&l->node->facts->roles_taken, version, memory_order_release);
 	return true;
-}
-
-bool
-repl_wants_barrier(const struct repl_lcore *l)
-{
-	/* The node takes no role until it knows the history of its keys. */
-	if (l->node->persist->load.under_way)
-		return rdb_load_wants_barrier(l->persist) || shutdown_wants_barrier(l->persist);
-	return repl_role_is_due(l) || l->resume_us != 0 || server_feed(l->server)->failed ||
-	       replica_waits(l) || sync_waits(l) || rdb_file_wants_barrier(l->persist) ||
-	       aof_wants_barrier(l->persist) || shutdown_wants_barrier(l->persist) ||
-	       l->backlog_expired || failover_wants_barrier(l) || shutdown_wait_wants_barrier(l) ||
-	       sync_repl_wants_barrier(l);
 }
 
 /* Returns whether the append-only file or a slot migration reads the stream. */
@@ -238,8 +174,8 @@ drop_backlog(struct repl_lcore *l)
 {
 	struct repl *repl = l->node;
 	l->backlog_expired = false;
-	if (atomic_load(&repl->senders) != 0 || repl->role != REPL_PRIMARY ||
-	    repl_writes_paused(l) || has_other_readers(repl))
+	if (atomic_load(&repl->senders) != 0 || !server_allows(l->server, ACTION_APPEND) ||
+	    has_other_readers(repl))
 		return;
 	repl_break_history(l);
 	repl->backlog = false;
@@ -248,59 +184,6 @@ drop_backlog(struct repl_lcore *l)
 		  "Replication backlog freed after %lu seconds without connected replicas.",
 		  server_config(l->server)->repl_backlog_ttl_s);
 }
-
-/* The order of the steps matters:
- *
- * 1. Collected effects are appended first. They belong to the old history and role, and lie below
- *    every offset that a later step names.
- * 2. A signal is obeyed even while the file is loaded. All else waits for the end of the file,
- *    which tells the history of our keys (rdb_load.h "No role while loading").
- * 3. A history with a hole, or of keys that CLUSTER RESET deletes, is given up before a promotion
- *    could keep it as the second one, from which replicas go on.
- * 4. What the old primary has sent is applied before the history shifts and the link ends, or
- *    those writes would be lost. That may take several barriers, so the change stays pending.
- * 5. History and role change in one barrier, so that no write of ours enters the old history.
- * 6. A manual failover's pause ends only after the role has changed: a write before that would be
- *    unknown to the new primary. The exchange leaves a newer pause alone.
- * 7. Syncs and saves begin last, so that they name the new history, which would otherwise cut
- *    them off. There is one snapshot at a time, and a waiting replica gets it before a file.
- */
-void
-repl_act(struct repl_lcore *l)
-{
-	repl_flush_all(l->node);
-	shutdown_act(l->persist);
-	rdb_load_act(l->persist);
-	if (l->node->persist->load.under_way)
-		return;
-	if (server_feed(l->server)->failed) {
-		atomic_fetch_add(&l->node->broken_histories, 1);
-		if (atomic_load(&l->node->fences.needs) & FENCE_ANY_OFFSET)
-			reply_fences_abandon(&l->node->fences);
-		aof_break(l->node->persist, ENOMEM);
-		repl_break_history(l);
-	}
-	if (l->backlog_expired)
-		drop_backlog(l);
-	shutdown_wait_act(l);
-	failover_act(l);
-	if (l->self == 1 && !repl_facts_role_is_settled(l->node->facts) && !take_role(l))
-		return;
-	if (history_is_due(l)) {
-		repl_begin_history(l);
-		/* An absent replica may return as a winner. Only our offset shows it our writes. */
-		if (atomic_load(&l->node->facts->expects_replicas))
-			repl_feed_everywhere(l, true);
-	}
-	atomic_compare_exchange_strong(&l->node->facts->paused_until_us, &l->resume_us, 0);
-	l->resume_us = 0;
-	sync_repl_act(l);
-	replica_act(l);
-	rdb_file_act(l->persist);
-	sync_act(l);
-}
-
-/* ---- turns ---- */
 
 static uint64_t
 ping_at_us(const struct repl_lcore *l)
@@ -316,10 +199,10 @@ keep_alive(struct repl_lcore *l)
 {
 	static const char ping[] = "*1\r\n$4\r\nPING\r\n";
 	struct repl *repl = l->node;
-	if (l->self != 1 || l->now_us < ping_at_us(l))
+	if (l->now_us < ping_at_us(l))
 		return;
 	l->pinged_us = l->now_us;
-	if (atomic_load(&repl->senders) == 0 || repl->role != REPL_PRIMARY || repl_writes_paused(l))
+	if (atomic_load(&repl->senders) == 0 || !server_allows(l->server, ACTION_APPEND))
 		return;
 	stream_append(&repl->stream, l->self, SPAN(ping));
 	repl_wake_senders(l);
@@ -353,64 +236,165 @@ watch_backlog(struct repl_lcore *l)
 {
 	const struct repl *repl = l->node;
 	uint64_t ttl_s = server_config(l->server)->repl_backlog_ttl_s;
-	if (atomic_load(&repl->senders) != 0 || repl->role != REPL_PRIMARY || !repl->backlog ||
-	    repl_writes_paused(l) || has_other_readers(repl) || l->followed_us == 0)
+	if (atomic_load(&repl->senders) != 0 || !repl->backlog ||
+	    !server_allows(l->server, ACTION_APPEND) || has_other_readers(repl) ||
+	    l->followed_us == 0)
 		l->followed_us = l->now_us;
 	l->backlog_expired = ttl_s != 0 && !repl->sync_repl.on &&
 			     (l->now_us - l->followed_us) / 1000000 >= ttl_s;
 }
 
-static void
-watch(struct repl_lcore *l)
+static uint64_t
+backlog_next_at(const struct repl_lcore *l)
 {
-	if (l->now_us < l->watch_at_us)
+	return l->node->backlog ? l->watch_at_us + JOB_IDLE_US : UINT64_MAX;
+}
+
+static bool
+backlog_has_expired(const struct repl_lcore *l)
+{
+	return l->backlog_expired;
+}
+
+static void
+recall_if_due(struct repl_lcore *l)
+{
+	if (atomic_load_explicit(&l->node->recall.is_due, memory_order_relaxed))
+		recall_turn(l);
+}
+
+static uint64_t
+recall_next_at(const struct repl_lcore *l)
+{
+	return atomic_load(&l->node->recall.is_due) ? l->now_us + DISK_POLL_US : UINT64_MAX;
+}
+
+/* ---- the background jobs ---- */
+
+/* clang-format off */
+static const struct { JOB_COLUMNS(struct repl_lcore); } jobs[] = {
+	{.begin = sync_repl_turn, .next_at = sync_repl_next_at, .has_work = sync_repl_has_work,
+	 .barrier = {STEP_NEW_ROLE, sync_repl_wants_barrier, sync_repl_act}},
+	{.begin = keep_alive, .next_at = ping_at_us},
+	{.turn = set_member_turn, .next_at = set_member_next_at},
+	{.on_each_lcore = true, .watch = retention_watch},
+	{.on_each_lcore = true, .watch = replica_watch, .turn = replica_turn,
+	 .barrier = {STEP_NEW_ROLE, replica_waits, replica_act}, .acts_always = true},
+	{.watch = watch_backlog, .next_at = backlog_next_at,
+	 .barrier = {STEP_OLD_ROLE, backlog_has_expired, drop_backlog}},
+	{.begin = recall_if_due, .watch = recall_turn, .next_at = recall_next_at},
+	{.barrier = {STEP_OLD_ROLE, shutdown_wait_wants_barrier, shutdown_wait_act}},
+	{.next_at = failover_next_at,
+	 .barrier = {STEP_OLD_ROLE, failover_wants_barrier, failover_act}},
+	{.on_each_lcore = true, .turn = sync_turn, .next_at = sync_next_at,
+	 .has_work = sync_batch_waits, .barrier = {STEP_SNAPSHOT, sync_waits, sync_act},
+	 .acts_always = true},
+};
+/* clang-format on */
+
+bool
+repl_wants_barrier(const struct repl_lcore *l)
+{
+	if (persist_wants_barrier(l->persist))
+		return true;
+	if (l->node->persist->load.under_way)
+		return false; /* the node takes no role until it knows the history of its keys */
+	EACH_JOB(jobs, l, barrier.wants, if (job->barrier.wants(l)) return true);
+	return role_is_due(l) || l->resume_us != 0 || server_feed(l->server)->failed;
+}
+
+static void
+run_step(struct repl_lcore *l, enum barrier_step step)
+{
+	persist_act(l->persist, step);
+	JOBS_ACT(jobs, l, step);
+}
+
+/* The order of the steps matters:
+ *
+ * 1. Collected effects are appended first. They belong to the old history and role, and lie below
+ *    every offset that a later step names.
+ * 2. A signal is obeyed even while the file is loaded. All else waits for the end of the file,
+ *    which tells the history of our keys (rdb_load.h "No role while loading").
+ * 3. A history with a hole, or of keys that CLUSTER RESET deletes, is given up before a promotion
+ *    could keep it as the second one, from which replicas go on.
+ * 4. What the old primary has sent is applied before the history shifts and the link ends, or
+ *    those writes would be lost. That may take several barriers, so the change stays pending.
+ * 5. History and role change in one barrier, so that no write of ours enters the old history.
+ * 6. A manual failover's pause ends only after the role has changed: a write before that would be
+ *    unknown to the new primary. The exchange leaves a newer pause alone.
+ * 7. Syncs and saves begin last, so that they name the new history, which would otherwise cut
+ *    them off. There is one snapshot at a time, and a waiting replica gets it before a file.
+ */
+void
+repl_act(struct repl_lcore *l)
+{
+	run_step(l, STEP_KEEP);
+	repl_flush_all(l->node);
+	run_step(l, STEP_SIGNAL);
+	run_step(l, STEP_LOAD);
+	if (l->node->persist->load.under_way)
 		return;
-	l->watch_at_us = l->now_us + REPL_WATCH_US;
-	retention_watch(l);
-	replica_watch(l);
-	if (l->self == 1)
-		watch_backlog(l);
+	if (server_feed(l->server)->failed) {
+		atomic_fetch_add(&l->node->broken_histories, 1);
+		if (atomic_load(&l->node->fences.needs) & FENCE_ANY_OFFSET)
+			reply_fences_abandon(&l->node->fences);
+		aof_break(l->node->persist, ENOMEM);
+		repl_break_history(l);
+	}
+	run_step(l, STEP_OLD_ROLE);
+	if (l->self == 1 && !repl_facts_role_is_settled(l->node->facts) && !take_role(l))
+		return;
+	if (history_is_due(l)) {
+		repl_begin_history(l);
+		/* An absent replica may return as a winner. Only our offset shows it our writes. */
+		if (atomic_load(&l->node->facts->expects_replicas))
+			repl_feed_everywhere(l, true);
+	}
+	atomic_compare_exchange_strong(&l->node->group->failover_until_us, &l->resume_us, 0);
+	l->resume_us = 0;
+	run_step(l, STEP_NEW_ROLE);
+	run_step(l, STEP_SNAPSHOT);
 }
 
 void
 repl_begin_turn(struct repl_lcore *l, uint64_t now_us)
 {
 	l->now_us = now_us;
-	l->disk_is_behind = aof_is_behind(l->persist);
-	l->awaits_role = l->node->owes_history || repl_role_is_awaited(l);
-	repl_settle(l);
-	sync_repl_turn(l);
-	keep_alive(l);
-	watch(l);
+	uint64_t awaited_us = l->node->facts->role_awaited_until_us;
+	stops_set_own(l->server, STOP_AWAITS_SUCCESSOR,
+		      awaited_us != 0 && now_us < awaited_us + l->mute_us);
+	stops_set_own(l->server, STOP_DISK_BEHIND,
+		      persist_delays_writes(l->persist) || aof_is_behind(l->persist));
+	stops_settle(l->server);
+	EACH_JOB(jobs, l, begin, job->begin(l));
+	if (now_us >= l->watch_at_us) {
+		l->watch_at_us = now_us + JOB_WATCH_US;
+		EACH_JOB(jobs, l, watch, job->watch(l));
+	}
 }
 
 bool
 repl_turn(struct repl_lcore *l)
 {
-	set_member_turn(l);
-	bool busy = replica_turn(l);
-	return sync_turn(l) || busy;
+	bool busy = false;
+	EACH_JOB(jobs, l, turn, busy |= job->turn(l));
+	return busy;
 }
 
 uint64_t
 repl_next_at(const struct repl_lcore *l)
 {
-	uint64_t at = sync_next_at(l);
-	if (l->disk_is_behind && l->now_us + DISK_POLL_US < at)
-		at = l->now_us + DISK_POLL_US;
-	if (l->self == 1 && ping_at_us(l) < at)
-		at = ping_at_us(l);
-	if (l->self == 1 && l->node->backlog && l->watch_at_us + BACKLOG_POLL_US < at)
-		at = l->watch_at_us + BACKLOG_POLL_US;
-	if (sync_repl_next_at(l) < at)
-		at = sync_repl_next_at(l);
-	if (set_member_next_at(l) < at)
-		at = set_member_next_at(l);
-	if (failover_next_at(l) < at)
-		at = failover_next_at(l);
-	if (l->replicas != NULL && l->watch_at_us < at)
-		at = l->watch_at_us;
-	return at;
+	uint64_t at = l->replicas != NULL ? l->watch_at_us : UINT64_MAX;
+	EACH_JOB(jobs, l, next_at, at = sooner(at, job->next_at(l)));
+	return server_allows(l->server, ACTION_APPLY) ? at : sooner(at, l->now_us + DISK_POLL_US);
+}
+
+bool
+repl_has_work(const struct repl_lcore *l)
+{
+	EACH_JOB(jobs, l, has_work, if (job->has_work(l)) return true);
+	return role_is_due(l);
 }
 
 void

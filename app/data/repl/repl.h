@@ -19,8 +19,8 @@
 #pragma once
 #include "app/data/repl/repl_state.h"
 
-/* Returns the state of a member: data lcore member + 1. */
-struct repl_lcore *repl_of(const struct repl *repl, unsigned member);
+/* Returns the state of the server with that number, which is data lcore number + 1. */
+struct repl_lcore *repl_of(const struct repl *repl, unsigned number);
 
 /* Call this before the lcores run. backlog is in bytes; the caller keeps the memory. */
 void repl_init(struct repl *repl, const struct stream_memory *memory, uint64_t backlog,
@@ -64,8 +64,8 @@ void repl_begin_turn(struct repl_lcore *l, uint64_t now_us);
 bool repl_turn(struct repl_lcore *l);
 /* Returns when repl_turn() is due at the latest, in monotonic microseconds. */
 uint64_t repl_next_at(const struct repl_lcore *l);
-/* Returns whether this lcore has a change of role to apply. */
-bool repl_role_is_due(const struct repl_lcore *l);
+/* Returns whether a job has work now. The lcore checks this before it sleeps. */
+bool repl_has_work(const struct repl_lcore *l);
 /* Takes the control lcore's request to end a pause. */
 void repl_mail(struct repl_lcore *l, const struct mail *mail);
 /* At shutdown: closes the link to our primary. */
@@ -125,15 +125,6 @@ void repl_owe_select(struct repl *repl);
 /* Appends SELECT 0 if it is due. */
 void repl_feed_select(struct repl_lcore *l);
 void repl_wake_senders(const struct repl_lcore *l);
-/* True: another node may lead the shard. Nothing of our own may then enter the stream, because an
- * election would take it for writes that the others lack. */
-bool repl_lead_is_unsure(const struct repl *repl);
-/* True: the offset must not move, for that reason, or for a manual failover or a shutdown. */
-bool repl_writes_paused(const struct repl_lcore *l);
-/* These tell this lcore, or all of them, whether keys may expire. Call one after a change and
- * before the next command; the second inside a barrier, or before the lcores run. */
-void repl_settle(const struct repl_lcore *l);
-void repl_settle_everywhere(const struct repl_lcore *l);
 /* Returns the seconds since a replica's last ACK. */
 uint64_t repl_lag_s(const struct repl_lcore *l, const struct replica_entry *replica);
 
@@ -142,9 +133,10 @@ void repl_new_id(struct repl *repl, struct prng *prng);
 /* Returns a digest of the replication id. */
 uint64_t repl_id_digest(const struct repl *repl);
 struct history_stamp repl_id_stamp(const char id[REPL_ID_LEN]);
-/* Returns the offset below which our data is still of the term of id2, or 0 if that is unknown. A
- * replica takes its primary's id at +CONTINUE, before it has all that the primary began with. */
-uint64_t repl_term_start(const struct repl *repl);
+/* Returns the offset below which our data is still of the generation of id2, or 0 if that is
+ * unknown. A replica takes its primary's id at +CONTINUE, before it has all that the primary began
+ * with. */
+uint64_t repl_generation_start(const struct repl *repl);
 /* Switches the collecting of effects on or off for all lcores. Call it inside a barrier. */
 void repl_feed_everywhere(const struct repl_lcore *l, bool on);
 /* Disconnects the replicas to which any lcore has begun to send, for a new history. */

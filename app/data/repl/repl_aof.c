@@ -6,7 +6,6 @@
 #include "app/data/repl/repl_role.h"
 #include "app/db/exec/clients/transaction.h"
 #include "app/db/exec/handler.h"
-#include "app/db/exec/node_role.h"
 #include "app/db/exec/replay/applier.h"
 #include "proto/base/number.h"
 
@@ -53,9 +52,9 @@ static bool
 is_shared(const struct repl *repl)
 {
 	return repl->backlog &&
-	       (repl->slots != NULL || repl->role == REPL_REPLICA || repl->restored ||
-		repl->facts->files_edited || repl->second_offset != 0 ||
-		atomic_load(&repl->replicas_taken) > 0);
+	       (repl->slots != NULL || node_follows(repl->group) ||
+		group_has(repl->group, STOP_RESTORED) || repl->facts->files_edited ||
+		repl->second_offset != 0 || atomic_load(&repl->replicas_taken) > 0);
 }
 
 static struct snapshot_history
@@ -64,7 +63,7 @@ history(void *repl_lcore)
 	struct repl_lcore *l = repl_lcore;
 	struct repl *repl = l->node;
 	repl_flush_all(repl);
-	if (node_role(group_mode(repl->group)) == ROLE_PRIMARY && !repl->backlog)
+	if (node_role(repl->group) == ROLE_PRIMARY && !repl->backlog)
 		repl_feed_everywhere(l, true);
 	struct snapshot_history now = repl_history(repl, stream_end(&repl->stream));
 	if (!is_shared(repl))
@@ -111,9 +110,8 @@ is_whole(const void *repl_lcore)
 /* Commands that change no data are skipped: some need a connection. Files of Redis 6 and earlier
  * have scripts. */
 static enum verdict
-judge(void *repl_lcore, const struct call *call)
+judge(void *, const struct call *call)
 {
-	(void)repl_lcore;
 	if (call->key.at == NULL && stream_is_about_slots(call)) {
 		bool changes_data = !call_is(call, "cluster") || call->argc < 2 ||
 				    span_is(call->argv[1], "flushslot") ||
@@ -138,9 +136,8 @@ take(void *repl_lcore, struct call *call, struct resp_writer *w)
 
 /* A script in a file may have failed halfway when it first ran, too. */
 static bool
-forgive(void *repl_lcore, const struct call *call, const char *error)
+forgive(void *, const struct call *call, const char *error)
 {
-	(void)repl_lcore;
 	if (!call->admitted || stream_is_about_slots(call))
 		return false;
 	enum stream_refusal refusal = stream_refusal_of(call->command, error);
@@ -176,9 +173,8 @@ repl_aof_kept_offset(const struct repl *repl)
 bool
 repl_aof_has_error(const struct repl *repl, const struct config *config)
 {
-	return aof_has_failed(repl->persist) ||
-	       (atomic_load(&repl->group->save_failed) && config->stop_writes_on_bgsave_error &&
-		config->save_points.count > 0);
+	uint32_t stops = stops_of_directives(config, repl->group->save_failed, REPL_REPLICAS_MAX);
+	return !stops_allow(stops | group_stops(repl->group), ACTION_PROBE);
 }
 
 /* ---- WAITAOF ---- */
@@ -215,7 +211,7 @@ refusal_of_wait(const struct repl_lcore *l, const struct span *argv, struct aof_
 	const char *error = repl_wait_parse(&argv[2], &wait->replicas, &wait->timeout_ms);
 	if (error != NULL)
 		return error;
-	if (repl_role_shown(l->node) == REPL_REPLICA)
+	if (node_shows_replica(l->node->group))
 		return "ERR WAITAOF cannot be used with replica instances. Please also note that "
 		       "writes to replicas are just local and are not propagated.";
 	if (wait->local > 0 && !server_config(l->server)->appendonly)

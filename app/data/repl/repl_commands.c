@@ -4,7 +4,6 @@
 #include "app/data/repl/repl_role.h"
 #include "app/data/repl/replica/sync.h"
 
-#include <stdio.h>
 #include <string.h>
 #include <strings.h>
 
@@ -44,7 +43,7 @@ void
 repl_ask_acks(struct repl_lcore *l)
 {
 	static const char ask[] = "*3\r\n$8\r\nREPLCONF\r\n$6\r\nGETACK\r\n$1\r\n*\r\n";
-	if (l->node->role != REPL_PRIMARY || !l->node->backlog || repl_writes_paused(l))
+	if (!l->node->backlog || !server_allows(l->server, ACTION_APPEND))
 		return; /* replicas send an ACK each second anyway */
 	stream_append(&l->node->stream, l->self, SPAN(ask));
 	repl_wake_senders(l);
@@ -56,11 +55,11 @@ repl_ask_acks(struct repl_lcore *l)
 static const char *
 refusal_of_sync(const struct repl *repl)
 {
-	if (repl_facts_undecided(repl->facts) || repl->owes_history)
+	if (!stops_allow(group_stops(repl->group), ACTION_SYNC))
 		return "LOADING This node does not know yet whether it is still a primary";
 	if (repl->failover.state != FAILOVER_NONE)
 		return "NOMASTERLINK Can't SYNC while failing over";
-	if (repl_role_shown(repl) == REPL_REPLICA && !repl_facts_link_up(repl->facts))
+	if (node_shows_replica(repl->group) && !repl_facts_link_up(repl->facts))
 		return "NOMASTERLINK Can't SYNC while not connected with my master";
 	return NULL;
 }
@@ -71,7 +70,7 @@ refusal_of_takeover(const struct repl *repl, struct span id)
 {
 	if (repl->slots != NULL)
 		return "ERR PSYNC FAILOVER is not allowed in cluster mode.";
-	if (repl_role_shown(repl) == REPL_PRIMARY)
+	if (!node_shows_replica(repl->group))
 		return "ERR PSYNC FAILOVER can't be sent to a master.";
 	if (id.len != REPL_ID_LEN || memcmp(id.at, repl->id, REPL_ID_LEN) != 0)
 		return "ERR PSYNC FAILOVER replid must match my replid.";
@@ -106,8 +105,14 @@ call_psync(struct repl_lcore *l, struct call *call, struct resp_writer *w)
 		takes_over ? refusal_of_takeover(l->node, call->argv[1]) : refusal_of_sync(l->node);
 	if (call->session->flags & SESSION_REPLICA)
 		return; /* Redis ignores a second PSYNC too */
+	if (l->node->recall.state != RECALL_OFF) {
+		if ((error = recall_on_psync(l, call)) != NULL)
+			resp_error(w, error);
+		return;
+	}
 	struct replica_terms terms = terms_of(l->node, call);
 	terms.takes_over = takes_over;
+	terms.offers = recall_is_offered(l, call);
 	if (error == NULL)
 		error = sync_repl_refuse_psync(l->node, terms.in_mode);
 	if (error == NULL && !terms.in_mode)
@@ -222,7 +227,7 @@ call_wait(struct repl_lcore *l, struct call *call, struct resp_writer *w)
 				  : l->wait_offset;
 	int64_t replicas, timeout_ms;
 	const char *error = repl_wait_parse(&call->argv[1], &replicas, &timeout_ms);
-	if (repl_role_shown(l->node) == REPL_REPLICA)
+	if (node_shows_replica(l->node->group))
 		resp_error(w, "ERR WAIT cannot be used with replica instances. Please also note "
 			      "that since Redis 4.0 if a replica is configured to be writable "
 			      "(which is not the default) writes to replicas are just local and "
@@ -239,7 +244,7 @@ call_role(struct repl_lcore *l, struct resp_writer *w)
 {
 	const struct repl *repl = l->node;
 	uint64_t end = stream_end(&repl->stream);
-	if (repl_role_shown(repl) == REPL_REPLICA) {
+	if (node_shows_replica(repl->group)) {
 		/* While the role is pending, a link is one to the former primary. */
 		const struct primary_link *sync =
 			repl_role_is_pending(repl) ? NULL : repl_of(repl, 0)->primary_link;
@@ -292,7 +297,7 @@ call_replicaof(struct repl_lcore *l, struct call *call, struct resp_writer *w)
 	const struct config *config = server_config(l->server);
 	struct span host = SPAN("");
 	int64_t port = 0;
-	if (atomic_load(&l->node->group->loads_async)) {
+	if (group_has(l->node->group, STOP_SWAP)) {
 		resp_error(w, "LOADING Redis is loading the dataset in memory");
 		return;
 	}
@@ -316,7 +321,8 @@ call_replicaof(struct repl_lcore *l, struct call *call, struct resp_writer *w)
 			return;
 		}
 	}
-	if (port == config->replicaof_port && host.len == strlen(config->replicaof_host) &&
+	if (l->node->recall.state == RECALL_OFF && port == config->replicaof_port &&
+	    host.len == strlen(config->replicaof_host) &&
 	    strncasecmp((const char *)host.at, config->replicaof_host, host.len) == 0) {
 		if (port != 0)
 			notes_add(l->notes, NOTE_NOTICE,

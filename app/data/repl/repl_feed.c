@@ -27,7 +27,7 @@ repl_break_history(struct repl_lcore *l)
 {
 	forget_history(l);
 	for (unsigned i = 0; i < l->node->lcores; i++)
-		server_feed(l->node->group->members[i])->failed = false;
+		server_feed(l->node->group->servers[i])->failed = false;
 }
 
 void
@@ -65,7 +65,7 @@ repl_owe_select(struct repl *repl)
 	repl->stream_db = 0;
 	/* The feeds of several lcores return there anyway (feed.h "Database of the feed"). */
 	if (repl->lcores == 1)
-		server_feed(repl->group->members[0])->db = 0;
+		server_feed(repl->group->servers[0])->db = 0;
 }
 
 /* select_due is cleared only when the SELECT is in the stream, so that no other lcore's write can
@@ -82,7 +82,7 @@ repl_feed_select(struct repl_lcore *l)
 bool
 repl_splits(const struct repl_lcore *l)
 {
-	return l->node->role == REPL_PRIMARY || atomic_load(&l->node->primary_splits);
+	return !node_follows(l->node->group) || atomic_load(&l->node->primary_splits);
 }
 
 unsigned
@@ -133,7 +133,7 @@ repl_flush(struct repl_lcore *l)
 	struct span bytes = feed_take(l->server);
 	if (bytes.len == 0)
 		return; /* a transaction is half done, and is appended whole */
-	DASSERT(!sync_repl_is_silent(l->node)); /* only a primary that leads has writes */
+	DASSERT(!group_has(l->node->group, STOP_NOT_LEADING));
 	if (due && !span_begins(bytes, SPAN(FED_SELECT)))
 		repl_feed_select(l);
 	uint64_t end = stream_append(&l->node->stream, l->self, bytes);
@@ -152,6 +152,7 @@ repl_flush_all(const struct repl *repl)
 {
 	for (unsigned i = 0; i < repl->lcores; i++)
 		repl_flush(repl_of(repl, i));
-	if (repl->owes_history && stream_end(&repl->stream) != repl->owed_offset)
+	if (group_has(repl->group, STOP_OWES_HISTORY) &&
+	    stream_end(&repl->stream) != repl->owed_offset)
 		forget_history(repl_of(repl, 0));
 }

@@ -28,6 +28,16 @@ info_payload(const struct repl_lcore *l, const struct primary_link *sync, struct
 	INFO_ADD(out, fields);
 }
 
+/* Sentinel skips a replica with priority 0. A cache keeps its priority without a copy, since its
+ * primary would not bring the keys back either. */
+static bool
+may_lead(const struct repl *repl, const struct config *config)
+{
+	bool lacks_copy = repl->slots == NULL && (group_mode(repl->group) & SLOT_MODE_NO_COPY);
+	bool is_cache = config->save_points.count == 0 && !config->appendonly;
+	return !group_has(repl->group, STOP_DAMAGED) && (!lacks_copy || is_cache);
+}
+
 /* Fields, order and values as Redis 7.0, besides master_link_state and master_link_error. */
 static void
 info_replica(const struct repl_lcore *l, struct text *out)
@@ -62,10 +72,10 @@ info_replica(const struct repl_lcore *l, struct text *out)
 	if (sync_receives_all(sync))
 		info_payload(l, sync, out);
 	const struct config *config = server_config(l->server);
-	bool may_lead = !atomic_load(&repl->facts->files_damaged); /* Sentinel skips priority 0 */
 	const struct info_field rest[] = {
 		INFO_SIGNED("master_link_down_since_seconds", seconds, .absent = up),
-		INFO_NUMBER("slave_priority", may_lead ? config->replica_priority : 0),
+		INFO_NUMBER("slave_priority",
+			    may_lead(repl, config) ? config->replica_priority : 0),
 		INFO_NUMBER("slave_read_only", config->replica_read_only),
 		INFO_NUMBER("replica_announced", config->replica_announced),
 	};
@@ -151,7 +161,7 @@ repl_info(const struct repl_lcore *l, struct text *out)
 	unsigned count = 0;
 	const struct config *config = server_config(l->server);
 	uint64_t end = stream_end(&repl->stream), oldest = psync_oldest(repl);
-	if (repl_role_shown(repl) == REPL_REPLICA)
+	if (node_shows_replica(repl->group))
 		info_replica(l, out);
 	else
 		text_add(out, "role:master\r\n");
@@ -167,7 +177,7 @@ repl_info(const struct repl_lcore *l, struct text *out)
 	count = 0;
 	for (unsigned i = 0; i < REPL_REPLICAS_MAX; i++) {
 		const struct replica_entry *e = &repl->replicas[i];
-		uint8_t state = atomic_load(&e->state);
+		enum replica_state state = atomic_load(&e->state);
 		if (state == REPLICA_FREE)
 			continue;
 		char host[REPLICA_HOST_MAX];

@@ -10,7 +10,6 @@
 #include "app/db/cmd/scripts/functions.h"
 #include "app/db/exec/clients/blocked_client.h"
 #include "app/db/exec/memory.h"
-#include "app/db/exec/node_role.h"
 #include "app/db/store/slot_table.h"
 #include "app/sys/threads/clock.h"
 
@@ -34,7 +33,7 @@ shift_history(struct repl_lcore *l)
 	}
 	repl_retire_id(repl);
 	repl_new_id(repl, server_prng(l->server));
-	if (!repl->restored && !repl->owes_history) /* at start this happens every time */
+	if (!group_has(repl->group, STOP_OWES_HISTORY)) /* at start this happens every time */
 		notes_add(l->notes, NOTE_WARNING,
 			  "Setting secondary replication ID to %s, valid up to offset: %lu. New "
 			  "replication ID is %s",
@@ -42,13 +41,14 @@ shift_history(struct repl_lcore *l)
 	repl_drop_replicas(repl);
 }
 
-/* Terms must grow even if another server has rewritten nodes.conf without our count of restarts. */
+/* Generations must grow even if another server has dropped our restart count from nodes.conf. */
 static void
 take_stamp(struct repl *repl, struct history_stamp stamp)
 {
 	struct history_stamp held = repl_id_stamp(repl->id);
-	if (stamp.term != 0 && held.shard == stamp.shard && held.term >= stamp.term)
-		stamp.term = held.term + 1;
+	if (stamp.generation != 0 && held.shard == stamp.shard &&
+	    held.generation >= stamp.generation)
+		stamp.generation = held.generation + 1;
 	repl->stamp = stamp;
 }
 
@@ -57,12 +57,8 @@ take_stamp(struct repl *repl, struct history_stamp stamp)
 static void
 owe_history(struct repl *repl, bool owes)
 {
-	repl->owes_history = owes;
+	stops_set(repl->group, STOP_OWES_HISTORY, owes);
 	repl->owed_offset = stream_end(&repl->stream);
-	if (owes)
-		atomic_fetch_or(&repl->group->closed, GROUP_UNDECIDED);
-	else
-		atomic_fetch_and(&repl->group->closed, ~(uint32_t)GROUP_UNDECIDED);
 }
 
 /* What a primary wrote after the file was saved is lost, so it must not go on with the same
@@ -72,13 +68,14 @@ repl_begin_history(struct repl_lcore *l)
 {
 	struct repl *repl = l->node;
 	take_stamp(repl, repl->applied.stamp);
-	if (repl->restored || (repl->slots != NULL && stream_end(&repl->stream) > 0))
+	if (group_has(repl->group, STOP_RESTORED) ||
+	    (repl->slots != NULL && stream_end(&repl->stream) > 0))
 		shift_history(l);
 	else if (repl->slots != NULL)
 		repl_new_id(repl, server_prng(l->server));
 	owe_history(repl, false);
 	repl_show_dataset(repl);
-	repl_settle_everywhere(l);
+	stops_settle_all(l->server);
 }
 
 /* A restarted primary may learn late that it was replaced, as with Sentinel. If nothing was written
@@ -86,7 +83,7 @@ repl_begin_history(struct repl_lcore *l)
 static void
 take_back_unused_id(struct repl *repl)
 {
-	if (repl->role != REPL_PRIMARY || repl->applied.promotions != 0 || repl->sync_repl.on ||
+	if (node_follows(repl->group) || repl->applied.promotions != 0 || repl->sync_repl.on ||
 	    atomic_load(&repl->replicas_taken) != 0 ||
 	    repl->second_offset != stream_end(&repl->stream) + 1)
 		return;
@@ -102,7 +99,29 @@ repl_restore(struct repl *repl, const char id[REPL_ID_LEN], uint64_t offset)
 	memcpy(repl->id, id, REPL_ID_LEN);
 	if (stream_end(&repl->stream) != offset) /* otherwise the load has rebuilt a backlog */
 		stream_restart(&repl->stream, offset);
-	repl->backlog = repl->restored = true;
+	repl->backlog = true;
+	stops_set(repl->group, STOP_RESTORED, true);
+}
+
+/* Outside a cluster, clients and Sentinel must not take an empty replica for a copy until a stream
+ * has confirmed that. It may have been an empty primary, or have the file of a first sync. */
+static bool
+lacks_copy(const struct repl *repl)
+{
+	const struct dataset *d = &repl->dataset;
+	if (repl->slots != NULL)
+		return !dataset_is_whole(d);
+	return node_acts_as_replica(group_mode(repl->group)) &&
+	       (!dataset_is_whole(d) ||
+		(d->fresh_us == 0 && keyspace_count(server_keys(repl->group->servers[0])) == 0));
+}
+
+static void
+show_copy(struct repl *repl)
+{
+	uint32_t no_copy = lacks_copy(repl) ? SLOT_MODE_NO_COPY : 0;
+	if ((group_mode(repl->group) & SLOT_MODE_NO_COPY) != no_copy)
+		repl_change_mode(repl, no_copy, no_copy ^ SLOT_MODE_NO_COPY);
 }
 
 void
@@ -110,22 +129,30 @@ repl_show_dataset(struct repl *repl)
 {
 	dataset_check(&repl->dataset);
 	atomic_store(&repl->facts->history, repl_id_digest(repl));
-	bool lags = stream_end(&repl->stream) < repl_term_start(repl);
+	bool lags = stream_end(&repl->stream) < repl_generation_start(repl);
 	struct history_stamp stamp = repl_id_stamp(lags ? repl->id2 : repl->id);
-	atomic_store(&repl->facts->stamp_term, stamp.term);
+	atomic_store(&repl->facts->stamp_generation, stamp.generation);
 	atomic_store(&repl->facts->stamp_shard, stamp.shard);
 	atomic_store_explicit(&repl->facts->dataset, dataset_pack(&repl->dataset),
 			      memory_order_release);
-	uint32_t no_copy = dataset_is_whole(&repl->dataset) ? 0 : SLOT_MODE_NO_COPY;
-	if (repl->slots != NULL && (slot_table_mode(repl->slots) & SLOT_MODE_NO_COPY) != no_copy)
-		repl_change_mode(repl, no_copy, no_copy ^ SLOT_MODE_NO_COPY);
+	stops_set(repl->group, STOP_PARTIAL, repl->dataset.state == DATASET_PARTIAL);
+	show_copy(repl);
+}
+
+/* Readers must not conclude that the keys do not exist. */
+void
+repl_set_damaged(struct repl *repl, bool is_damaged)
+{
+	uint32_t stale = repl->slots == NULL ? SLOT_MODE_STALE_REFUSED : 0;
+	stops_set(repl->group, STOP_DAMAGED, is_damaged);
+	repl_change_mode(repl, is_damaged ? stale : 0, is_damaged ? 0 : stale);
 }
 
 void
 repl_delete_data(struct repl *repl)
 {
 	aof_break(repl->persist, 0);
-	memory_flush(repl->group->members[0]);
+	memory_flush(repl->group->servers[0]);
 	functions_clear(repl->group);
 	moving_clear(&repl->moving);
 }
@@ -155,11 +182,11 @@ repl_change_mode(struct repl *repl, uint32_t set, uint32_t clear)
 void
 repl_follow(struct repl *repl)
 {
-	const struct config *config = server_config(repl->group->members[0]);
+	const struct config *config = server_config(repl->group->servers[0]);
 	uint16_t port = config->replicaof_port;
 	struct role_change change;
 	repl_facts_role(repl->facts, &change);
-	change.promotions += repl->role == REPL_REPLICA && port == 0;
+	change.promotions += node_follows(repl->group) && port == 0;
 	change.is_replica = port != 0;
 	change.port = port;
 	static_assert(sizeof(change.host) == sizeof(config->replicaof_host), "it is copied");
@@ -168,6 +195,7 @@ repl_follow(struct repl *repl)
 	idle_wake(&repl->idles[0]);
 	repl_change_mode(repl, port != 0 ? SLOT_MODE_REPLICA : 0,
 			 port != 0 ? SLOT_MODE_LINK_UP : SLOT_MODE_REPLICA);
+	show_copy(repl);
 }
 
 void
@@ -175,30 +203,21 @@ repl_set_primary(struct repl_lcore *l, struct span host, uint16_t port)
 {
 	struct repl *repl = l->node;
 	for (unsigned i = 0; i < repl->lcores; i++) {
-		struct config *config = server_config(repl->group->members[i]);
+		struct config *config = server_config(repl->group->servers[i]);
 		snprintf(config->replicaof_host, sizeof(config->replicaof_host), "%.*s",
 			 (int)host.len, (const char *)host.at);
 		config->replicaof_port = port;
 	}
 	server_add_wants(l->server, SERVER_WANT_CONFIG_CHANGED);
 	repl_follow(repl);
-	repl_settle_everywhere(l);
+	recall_cancel(repl);
+	stops_settle_all(l->server);
 }
 
 bool
 repl_role_is_pending(const struct repl *repl)
 {
 	return repl->slots == NULL && !repl_facts_role_is_settled(repl->facts);
-}
-
-enum repl_role
-repl_role_shown(const struct repl *repl)
-{
-	if (group_is_new_member(repl->group)) /* nobody must take it for an empty primary */
-		return REPL_REPLICA;
-	if (!repl_role_is_pending(repl))
-		return repl->role;
-	return node_acts_as_replica(group_mode(repl->group)) ? REPL_REPLICA : REPL_PRIMARY;
 }
 
 struct role_change
@@ -235,27 +254,30 @@ set_role(struct repl_lcore *l, const struct role_change *change, bool other_shar
 	}
 	if (!address_parse(span_of(change->host), &repl->primary_address))
 		repl->primary_address = ADDRESS_NONE;
-	repl->role = change->is_replica ? REPL_REPLICA : REPL_PRIMARY;
-	if (atomic_load(&repl->facts->roles_taken) == 0) {
-		repl->facts->lacks_offset = dataset_is_whole(&repl->dataset) && !repl->restored;
-		owe_history(repl, repl->role == REPL_PRIMARY && repl->stamp.term == 0);
+	bool follows = change->is_replica;
+	if (repl->recall.state == RECALL_ENDING) /* it starts as if from its file */
+		stops_set(repl->group, STOP_RESTORED, true);
+	bool restored = group_has(repl->group, STOP_RESTORED);
+	if (atomic_load(&repl->facts->roles_taken) == 0 || restored) {
+		repl->facts->lacks_offset = dataset_is_whole(&repl->dataset) && !restored;
+		owe_history(repl, !follows && repl->stamp.generation == 0);
 	}
-	if (repl->owes_history && (!repl_facts_undecided(repl->facts) || repl->sync_repl.on))
+	if (group_has(repl->group, STOP_OWES_HISTORY) &&
+	    (server_allows(l->server, ACTION_NEW_HISTORY) || repl->sync_repl.on))
 		repl_begin_history(l);
-	repl->restored = false;
-	bool follows = repl->role == REPL_REPLICA;
+	stops_set(repl->group, STOP_RESTORED, false);
 	repl_change_mode(repl, follows ? SLOT_MODE_FOLLOWS : 0,
 			 follows ? 0 : SLOT_MODE_FOLLOWS | SLOT_MODE_SETTLED);
 	repl_feed_everywhere(l, !follows && (repl->backlog || aof_needs_stream(repl->persist)));
 	sync_repl_change_role(l, other_shard);
-	if (repl->role == REPL_PRIMARY)
+	if (!follows)
 		take_over_stream(repl);
 	if (rdb_load_feed_expired(l->persist))
 		repl_flush_all(repl);
 	moving_tell(&repl->moving, MOVING_ROLE, NULL, SPAN(""));
-	if (repl->role == REPL_REPLICA)
+	if (follows)
 		blocked_clients_end_all(l->server, UNBLOCK_ROLE);
-	if (repl->role == REPL_REPLICA && change->host[0] != '\0')
+	if (follows && (change->host[0] != '\0' || repl->recall.state == RECALL_WAITING))
 		sync_create(l);
 	if (follows)
 		dataset_follow(&repl->dataset, !other_shard);
@@ -277,7 +299,7 @@ repl_change_role(struct repl_lcore *l, const struct role_change *change)
 		return false;
 	if (resets)
 		drop_all(l);
-	if (other_shard && change->is_replica && l->node->role == REPL_PRIMARY)
+	if (other_shard && change->is_replica && !node_follows(l->node->group))
 		repl_keep_lost_slots(l);
 	if (change->promotions != applied->promotions) {
 		take_stamp(l->node, change->stamp);

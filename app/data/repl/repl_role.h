@@ -15,14 +15,14 @@ void repl_follow(struct repl *repl);
 /* Changes that directive, and calls repl_follow(). With port 0 there is no primary. */
 void repl_set_primary(struct repl_lcore *l, struct span host, uint16_t port);
 /* Returns whether REPLICAOF has been answered, and the barrier that carries it out is still to
- * come. Any data lcore may call this and the next two functions. */
+ * come. Any data lcore may call this and the next function. */
 bool repl_role_is_pending(const struct repl *repl);
-/* Returns the role that ROLE and INFO show: as in Redis, that of the last REPLICAOF. */
-enum repl_role repl_role_shown(const struct repl *repl);
 /* Returns our primary's host and port as ROLE and INFO show them. */
 struct role_change repl_primary_shown(const struct repl *repl);
 /* Changes bits of enum slot_mode, which all lcores read. It needs no barrier. */
 void repl_change_mode(struct repl *repl, uint32_t set, uint32_t clear);
+/* Sets or clears STOP_DAMAGED. It needs no barrier. */
+void repl_set_damaged(struct repl *repl, bool is_damaged);
 /* Deletes the keys of all lcores and all function libraries. Call it inside a barrier. */
 void repl_delete_data(struct repl *repl);
 /* Copies repl->dataset to the facts and the mode, after each change of it. It needs no barrier. */

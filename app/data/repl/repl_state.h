@@ -14,6 +14,7 @@
 #include "app/data/repl/primary/replicas.h"
 #include "app/data/repl/primary/retention.h"
 #include "app/data/repl/primary/shutdown_wait.h"
+#include "app/data/repl/recall.h"
 #include "app/data/repl/replica/stream_refusal.h"
 #include "app/data/repl/set/member.h"
 #include "app/data/repl/stream_cluster.h"
@@ -34,29 +35,22 @@
 #define REPL_BACKLOG_MIN  (16u << 20)              /* bytes: see repl_backlog() */
 #define REPL_ACK_US       1000000
 #define REPL_ACK_AGAIN_US 100000 /* right after a full sync */
-#define REPL_WATCH_US     100000
 #define REPL_RETRY_US     200000 /* between two attempts to reach our primary */
 struct client;
 struct clock;
 struct peers;
 struct primary_link;
 
-enum repl_role { REPL_PRIMARY, REPL_REPLICA };
-
 struct repl {
 	struct stream stream;
 	struct reply_fences fences;
 	struct repl_facts *facts;
 	struct dataset dataset; /* data lcore 1's; others read the copy in facts */
-	enum repl_role role;
 	char id[REPL_ID_LEN + 1], id2[REPL_ID_LEN + 1];
 	uint64_t second_offset;     /* PSYNC offsets of id2 are valid up to here; 0: none */
 	struct aof_lineage lineage; /* id2 and the ids before it, for sync-replication */
 	_Atomic bool backlog;       /* the stream has a backlog for partial syncs */
-	bool restored;              /* the history is the file's; no role is known yet */
-	/* A restarted primary keeps the id of its files until it knows that it stays a primary. */
-	bool owes_history;
-	uint64_t owed_offset; /* meanwhile: where the stream ended when it got its id */
+	uint64_t owed_offset;       /* where the stream ended when STOP_OWES_HISTORY began */
 	/* Keepers are configured, but this one has not started, or has ended. */
 	_Atomic bool lacks_keeper, lacks_spare;
 	struct history_stamp stamp; /* for new ids, while we lead */
@@ -71,6 +65,7 @@ struct repl {
 	_Atomic bool link_has_detail;
 	struct moving_slots moving;
 	struct failover failover;
+	struct recall recall;
 	struct sync_repl sync_repl;
 	struct set_member set;
 	const struct clock *clock; /* in cluster mode */
@@ -94,6 +89,7 @@ struct repl {
 	struct server_group *group;
 	struct barrier *barrier; /* of its data lcores */
 	struct slot_table *slots;
+	_Atomic uint32_t *clients; /* of all lcores, for maxclients */
 	struct idle *idles;
 	struct idle *control_idle; /* wakes the control lcore for log lines */
 	_Atomic bool panics; /* propagation-error-behavior: the control lcore ends the process */
@@ -114,12 +110,10 @@ struct repl_lcore {
 	uint64_t pinged_us; /* when the last keepalive was due; the period may change at any time */
 	uint64_t followed_us; /* when the node last had a replica, for repl-backlog-ttl */
 	bool backlog_expired;
-	bool disk_is_behind;  /* aof_is_behind() in this turn: writes wait */
 	bool batch_is_open;   /* many writers fill a batch of the append-only file (aof_defer()) */
-	bool awaits_role;     /* in this turn, commands may wait for the role after a restart */
 	bool hangs;           /* the node waits for a hung thread, and may be replaced */
 	bool wakes_control;   /* the control lcore has something to log or to act on */
-	uint64_t mute_us;     /* stack_mute_us(): the wait for that role ends so much later */
+	uint64_t mute_us;     /* stack_mute_us(): STOP_AWAITS_SUCCESSOR ends so much later */
 	uint64_t watch_at_us; /* next replica_watch() */
 	uint64_t resume_us;   /* end time of a pause to lift; 0: none */
 	/* One more than the stream offset up to which the most advanced of its replicas has been
@@ -130,11 +124,3 @@ struct repl_lcore {
 	uint64_t wait_offset; /* the stream offset of the WAIT that is being answered */
 	struct file_sender *file_sender; /* send_file.c; NULL: not needed so far */
 };
-
-/* Returns whether a restarted primary still holds commands for news of a successor. */
-static inline bool
-repl_role_is_awaited(const struct repl_lcore *l)
-{
-	uint64_t until_us = l->node->facts->role_awaited_until_us;
-	return until_us != 0 && l->now_us < until_us + l->mute_us;
-}

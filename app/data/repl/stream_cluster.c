@@ -1,6 +1,7 @@
 /* app/data/repl/stream_cluster.c - parses these commands, and writes those about imports. */
 #include "app/data/repl/stream_cluster.h"
 
+#include <stdcountof.h>
 #include <string.h>
 
 #include "app/data/repl/repl.h"
@@ -122,7 +123,7 @@ static void
 sync_slots(struct repl *repl, const struct call *call)
 {
 	struct moving_slots *moving = &repl->moving;
-	if (repl->role == REPL_REPLICA && value_of(call, "asm-task").len > 0)
+	if (node_follows(repl->group) && value_of(call, "asm-task").len > 0)
 		aof_sync_now(repl->persist, stream_end(&repl->stream) + 1);
 	if (span_is(call->argv[2], "establish"))
 		establish(moving, call);
@@ -169,7 +170,7 @@ stream_cluster_feed_task(struct repl_lcore *l, const struct moving_task *task, c
 {
 	struct span argv[] = {SPAN("CLUSTER"), SPAN("SYNCSLOTS"), SPAN("CONF"), SPAN("ASM-TASK"),
 			      moving_text(&l->node->moving, task, state)};
-	feed_command(l->server, argv, sizeof(argv) / sizeof(argv[0]));
+	feed_command(l->server, argv, countof(argv));
 	repl_flush(l);
 }
 
@@ -192,7 +193,7 @@ stream_cluster_feed_import(struct repl_lcore *l, const struct moving_task *task)
 			      SPAN("NAME"),
 			      {(const uint8_t *)task->name, MOVING_NAME_LEN},
 			      SPAN("SLOTSRANGE")};
-	struct feed_words words = feed_words_begin(l->server, argv, sizeof(argv) / sizeof(argv[0]));
+	struct feed_words words = feed_words_begin(l->server, argv, countof(argv));
 	for (unsigned first = 0, last; moving_next_range(&l->node->moving, task, &first, &last);
 	     first = last + 1) {
 		feed_slot(l->server, &words, first);
@@ -215,7 +216,7 @@ stream_cluster_feed_end(struct repl_lcore *l, const struct moving_task *task, bo
 			      {(const uint8_t *)task->name, MOVING_NAME_LEN},
 			      SPAN("MESSAGE"),
 			      span_of(message)};
-	feed_command(l->server, argv, sizeof(argv) / sizeof(argv[0]));
+	feed_command(l->server, argv, countof(argv));
 	stream_cluster_feed_task(l, task, succeeded ? "completed" : "failed");
 }
 
@@ -241,8 +242,7 @@ repl_setslot_is_understood(const struct repl *repl)
 bool
 repl_feed_setslot(struct repl_lcore *l, const struct span *argv, uint32_t argc)
 {
-	if (!repl_setslot_is_understood(l->node) || l->node->role != REPL_PRIMARY ||
-	    repl_writes_paused(l))
+	if (!repl_setslot_is_understood(l->node) || !server_allows(l->server, ACTION_APPEND))
 		return false;
 	feed_command(l->server, argv, argc);
 	repl_flush(l);

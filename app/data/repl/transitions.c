@@ -8,7 +8,7 @@ bool
 sync_may_become(enum sync_state from, enum sync_state to)
 {
 	static const uint8_t next[] = {
-		[SYNC_IDLE] = TO(SYNC_IDLE) | TO(SYNC_CONNECTING),
+		[SYNC_IDLE] = TO(SYNC_IDLE) | TO(SYNC_CONNECTING) | TO(SYNC_ASKING),
 		[SYNC_CONNECTING] = TO(SYNC_IDLE) | TO(SYNC_GREETING),
 		[SYNC_GREETING] = TO(SYNC_IDLE) | TO(SYNC_ASKING),
 		[SYNC_ASKING] = TO(SYNC_IDLE) | TO(SYNC_LOADING) | TO(SYNC_STREAMING),

@@ -3,6 +3,7 @@
  *
  *     our link      IDLE --> CONNECTING --> GREETING --> ASKING --> LOADING --> STREAMING
  *                   ASKING --> STREAMING: +CONTINUE
+ *                   IDLE --> ASKING: a replica gives data back (recall.h)
  *                   any --> IDLE: it has ended
  *     its payload   AWAITED --> DIRECT, or TO_FILE --> IN_FILE --> FROM_FILE
  *                   any --> AWAITED: another full sync

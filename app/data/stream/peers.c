@@ -23,7 +23,9 @@ describe(const struct cluster *c, const struct node *n, bool other_port, struct 
 	out->term = n->term;
 	out->agreed_ms = n->agreed_ms;
 	/* Another successor would compete with a failback that is under way. */
-	out->rank = failback_is_announced_by(c, n) ? 0 : n->priority + UINT64_C(1);
+	out->rank = failback_is_announced_by(c, n)
+			    ? 0
+			    : (uint64_t)(n->priority + INT64_C(1) - INT32_MIN);
 	out->sync_replication = n->sync_replication;
 	out->acked_ms = n->acked_ms;
 	out->was_heard = n->offset_ms != 0;

@@ -23,7 +23,7 @@ enum slot_claim_stage {
 };
 
 /* Our shard's part in the handover of a slot, as its stream has it. */
-enum slot_claim_side { SLOT_CLAIM_NO_SIDE, SLOT_CLAIM_GIVES, SLOT_CLAIM_TAKES };
+enum slot_claim_side : uint8_t { SLOT_CLAIM_NO_SIDE, SLOT_CLAIM_GIVES, SLOT_CLAIM_TAKES };
 
 #define SLOT_CLAIM_NOTED 0x80000000u
 
@@ -35,7 +35,7 @@ struct slot_claim {
 	/* The slot table shows all that the control lcore has decided: no slot and no role of ours
 	 * waits for nodes.conf. */
 	_Atomic bool table_is_current;
-	_Atomic uint8_t sides[SLOT_COUNT]; /* enum slot_claim_side */
+	_Atomic enum slot_claim_side sides[SLOT_COUNT];
 	/* A data lcore sets the flag of a node that is to be probed (cluster/slots/agreement.h),
 	 * and then has_probes. The control lcore clears them in the opposite order. */
 	_Atomic bool probes[SLOT_TABLE_NODES], has_probes;

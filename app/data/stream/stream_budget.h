@@ -15,7 +15,7 @@
 
 #define STREAM_BUDGET_BASE (UINT64_C(256) << 20) /* the hard output limit of stock's redis.conf */
 
-enum stream_limit {
+enum stream_limit : uint8_t {
 	STREAM_LIMIT_DATA,
 	STREAM_LIMIT_OUTPUT,
 	STREAM_LIMIT_MEMORY,

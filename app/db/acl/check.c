@@ -2,6 +2,7 @@
  * selectors do not add up. */
 #include "app/db/acl/check.h"
 
+#include <stdcountof.h>
 #include <string.h>
 
 #include "proto/base/assert.h"
@@ -91,10 +92,10 @@ allows_key(const struct acl_selector *s, struct span key, unsigned rights)
 }
 
 static bool
-allows_reading_any_key(const struct acl_selector *s)
+allows_any_key(const struct acl_selector *s, enum acl_right right)
 {
 	for (const struct acl_item *p = s->keys; p != NULL; p = p->next)
-		if ((p->tag & ACL_READ) && span_equal(acl_item_bytes(p), SPAN("*")))
+		if ((p->tag & right) && span_equal(acl_item_bytes(p), SPAN("*")))
 			return true;
 	return s->all_keys;
 }
@@ -123,13 +124,13 @@ check_selector(const struct acl_selector *s, const struct acl_request *r)
 	}
 	if (!allows_command(s, r))
 		return (struct acl_verdict){ACL_DENIED_COMMAND, 0};
-	for (size_t k = 0; k < sizeof(r->keys) / sizeof(r->keys[0]) && !s->all_keys; k++) {
+	for (size_t k = 0; k < countof(r->keys) && !s->all_keys; k++) {
 		const struct acl_range *keys = &r->keys[k].at;
 		for (uint32_t i = 0, at = keys->first; i < keys->count; i++, at += keys->step)
 			if (!allows_key(s, r->argv[at], r->keys[k].rights))
 				return (struct acl_verdict){ACL_DENIED_KEY, at};
 	}
-	if (r->reads_any_key && !allows_reading_any_key(s))
+	if (r->reads_any_key && !allows_any_key(s, ACL_READ))
 		return (struct acl_verdict){ACL_DENIED_KEY, 0};
 	const struct acl_range *channels = &r->channels;
 	for (uint32_t i = 0, at = channels->first; i < channels->count; i++, at += channels->step)
@@ -151,6 +152,16 @@ acl_check(const struct acl_user *user, const struct acl_request *request)
 			furthest = verdict;
 	}
 	return furthest;
+}
+
+bool
+acl_allows_writing_all(const struct acl_user *user, unsigned row)
+{
+	for (const struct acl_selector *s = &user->root; s != NULL; s = s->next)
+		if (allows_any_key(s, ACL_WRITE) && !s->limits_databases &&
+		    acl_selector_has_command(s, row))
+			return true;
+	return false;
 }
 
 bool

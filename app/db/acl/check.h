@@ -58,5 +58,7 @@ struct acl_verdict {
 };
 
 struct acl_verdict acl_check(const struct acl_user *user, const struct acl_request *request);
+/* Returns whether one selector allows the command of this row to write any key of any database. */
+bool acl_allows_writing_all(const struct acl_user *user, unsigned row);
 /* Returns whether any selector allows a subscription to this channel or pattern. */
 bool acl_allows_channel(const struct acl_user *user, struct span name, bool pattern);

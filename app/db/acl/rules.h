@@ -40,7 +40,7 @@ struct acl_rules {
 };
 
 /* Returns a user as ACL SETUSER creates it before the first rule, or NULL without memory. */
-struct acl_user *acl_new_user(const struct acl_context *context, struct span name);
+[[nodiscard]] struct acl_user *acl_new_user(const struct acl_context *context, struct span name);
 
 void acl_rules_begin(struct acl_rules *rules, const struct acl_context *context,
 		     struct acl_user *user);

@@ -45,8 +45,8 @@ extern const struct acl_user acl_nobody;
 /* Returns whether a user may have this name. */
 bool acl_name_is_valid(struct span name);
 /* These return NULL without memory. A new user is disabled, and has no password and no rights. */
-struct acl_user *acl_user_create(struct allocator *a, struct span name);
-struct acl_user *acl_user_copy(struct allocator *a, const struct acl_user *user);
+[[nodiscard]] struct acl_user *acl_user_create(struct allocator *a, struct span name);
+[[nodiscard]] struct acl_user *acl_user_copy(struct allocator *a, const struct acl_user *user);
 void acl_user_free(struct allocator *a, struct acl_user *user); /* user may be NULL */
 
 /* Appends a selector without rights. Returns NULL without memory. */

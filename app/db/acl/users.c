@@ -8,14 +8,6 @@
 
 #define SLOT_SIZE sizeof(struct acl_user *)
 
-static bool
-is_before(struct span a, struct span b)
-{
-	size_t common = a.len < b.len ? a.len : b.len;
-	int order = common > 0 ? memcmp(a.at, b.at, common) : 0;
-	return order != 0 ? order < 0 : a.len < b.len;
-}
-
 /* Sets *index to where the name is or belongs, and returns whether it is there. */
 static bool
 locate(const struct acl_users *users, struct span name, size_t *index)
@@ -23,7 +15,7 @@ locate(const struct acl_users *users, struct span name, size_t *index)
 	size_t low = 0, high = users->count;
 	while (low < high) {
 		size_t middle = low + (high - low) / 2;
-		if (is_before(users->all[middle]->name, name))
+		if (span_is_before(users->all[middle]->name, name))
 			low = middle + 1;
 		else
 			high = middle;
@@ -65,8 +57,8 @@ acl_users_put(struct acl_users *users, struct acl_user *user, struct acl_user **
 		users->count++;
 	}
 	users->all[i] = user;
-	ASSERT(i == 0 || is_before(users->all[i - 1]->name, user->name));
-	ASSERT(i + 1 == users->count || is_before(user->name, users->all[i + 1]->name));
+	ASSERT(i == 0 || span_is_before(users->all[i - 1]->name, user->name));
+	ASSERT(i + 1 == users->count || span_is_before(user->name, users->all[i + 1]->name));
 	return true;
 }
 

@@ -3,6 +3,7 @@
 #include "app/db/cmd/commands.h"
 
 #include <pthread.h>
+#include <stdcountof.h>
 #include <stdlib.h>
 #include <string.h>
 
@@ -79,7 +80,7 @@ fill_table(void)
 {
 	static const struct command_list *const lists[] = {EACH_LIST(ADDRESS)};
 	struct table *t = shared_table();
-	for (size_t i = 0; i < sizeof(lists) / sizeof(lists[0]); i++)
+	for (size_t i = 0; i < countof(lists); i++)
 		for (unsigned row = 0; row < lists[i]->count; row++)
 			add_row(t, &lists[i]->rows[row]);
 	qsort(t->rows, t->row_count, sizeof(t->rows[0]), compare_commands);

@@ -13,7 +13,7 @@ bool script_by_function(const struct server *server, const struct call *call,
 			struct script_start *out);
 
 /* The members of struct script_support. */
-struct scripting *scripting_create(struct server *server);
+[[nodiscard]] struct scripting *scripting_create(struct server *server);
 void scripting_free(struct server *server);
 uint64_t scripting_memory(const struct server *server);
 void script_identify(const struct server *server, struct call *call);

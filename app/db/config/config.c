@@ -1,6 +1,7 @@
 /* app/db/config/config.c - finds, sets, checks and shows directives, for CONFIG and at start. */
 #include "app/db/config/config.h"
 
+#include <stdcountof.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
@@ -17,12 +18,6 @@
 
 /* ---- rows ---- */
 
-static bool
-is_name(struct span word, const char *name)
-{
-	return word.len == strlen(name) && strncasecmp((const char *)word.at, name, word.len) == 0;
-}
-
 /* Returns the row's own name for alias 0, then its aliases, then NULL. */
 static const char *
 name_of(const struct directive *row, size_t alias)
@@ -37,7 +32,7 @@ config_row_of(struct span name, unsigned *alias)
 {
 	for (size_t i = 0; i < config_table_count; i++)
 		for (*alias = 0; name_of(&config_table[i], *alias) != NULL; (*alias)++)
-			if (is_name(name, name_of(&config_table[i], *alias)))
+			if (span_equal_nocase(name, span_of(name_of(&config_table[i], *alias))))
 				return &config_table[i];
 	return NULL;
 }
@@ -181,6 +176,13 @@ config_find(const struct config *config, struct span name, const char **own)
 	return CONFIG_OK;
 }
 
+unsigned
+config_steps(struct span name)
+{
+	unsigned alias;
+	return config_row_of(name, &alias)->steps;
+}
+
 bool
 config_waits_for_load(struct span name)
 {
@@ -290,7 +292,6 @@ config_set_bytes(struct config *config, const char *name, struct span value, boo
 					     : change(config, row, value, error);
 	if (result != CONFIG_OK)
 		return result;
-	config->tls_version += (row->flags & RELOADS_TLS) != 0;
 	entry->written = true;
 	entry->place = config->place;
 	if (row->kind == KIND_REPLICA_SET)
@@ -368,8 +369,7 @@ config_next_problem(const struct config *config, struct config_problem *problem)
 		return true;
 	problem->directive = NULL;
 	problem->place = (struct config_place){0, 0};
-	while (problem->result == CONFIG_OK &&
-	       problem->next < config_table_count + sizeof(checks) / sizeof(checks[0]))
+	while (problem->result == CONFIG_OK && problem->next < config_table_count + countof(checks))
 		problem->result =
 			checks[problem->next++ - config_table_count](config, problem->reason);
 	return problem->result != CONFIG_OK;
@@ -444,7 +444,7 @@ config_next(const struct config *config, struct span pattern, size_t index, cons
 		const char *candidate = name_of(row, index % names);
 		if (candidate == NULL || !glob_match(pattern, span_of(candidate), true))
 			continue;
-		if ((row->flags & HIDDEN) && !is_name(pattern, candidate))
+		if ((row->flags & HIDDEN) && !span_equal_nocase(pattern, span_of(candidate)))
 			continue;
 		*name = candidate;
 		config_show(config, row, value);

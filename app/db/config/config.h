@@ -32,6 +32,15 @@ enum config_result {
 	CONFIG_INCLUDE,    /* config_read() has met an include directive */
 };
 
+/* CONFIG SET takes one of these steps only if the row of a directive that it sets asks for that.
+ * Memory limits, replication, the append-only file and the control lcore have no bit, and look
+ * again after every CONFIG SET: they combine many directives with the node's state. */
+enum config_step {
+	APPLY_LISTENERS = 1, /* open the ports again, and configure stacks and sockets */
+	APPLY_TLS = 2,       /* do that, and read the certificates again, even if no value is new */
+	APPLY_SERVER = 4,    /* compute the values that each server derives from directives */
+};
+
 /* Sets the defaults. Returns false if libc's heap has no memory. Call config_free() in the end. */
 bool config_init(struct config *config);
 void config_free(struct config *config);
@@ -42,6 +51,8 @@ bool config_copy(struct config *to, const struct config *from);
  * CONFIG_PROTECTED or CONFIG_UNKNOWN. If it is known, *own is our spelling of name, a static
  * string. */
 enum config_result config_find(const struct config *config, struct span name, const char **own);
+/* Returns the bits of enum config_step for a known directive. */
+unsigned config_steps(struct span name);
 /* Returns whether CONFIG SET must refuse the directive while a data set is being loaded. */
 bool config_waits_for_load(struct span name);
 /*

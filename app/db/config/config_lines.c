@@ -57,11 +57,10 @@ config_line_word(struct span *words)
 /* ---- the index ---- */
 
 static int
-compare_lines(const void *first, const void *second, const void *unused)
+compare_lines(const void *first, const void *second, const void *)
 {
 	const struct config_line *a = first, *b = second;
 	int order = strcmp(config_line_name(a), config_line_name(b));
-	(void)unused;
 	return order != 0 ? order : a->place.file - b->place.file;
 }
 

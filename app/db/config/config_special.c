@@ -2,6 +2,7 @@
  * addresses, limits, save points, events. */
 #include <inttypes.h>
 #include <limits.h>
+#include <stdcountof.h>
 #include <stdio.h>
 #include <string.h>
 #include <strings.h>
@@ -9,8 +10,6 @@
 #include "app/db/config/config_table.h"
 #include "app/db/config/notify_classes.h"
 #include "proto/base/number.h"
-
-#define COUNT(array) (sizeof(array) / sizeof((array)[0]))
 
 static enum config_result
 refuse(char *error, const char *remedy)
@@ -181,10 +180,10 @@ take_shutdown(unsigned *flags, const char *value, char *error)
 	for (; value[strspn(value, " ")] != '\0'; count++) {
 		size_t i = 0;
 		value = config_next_word(value, word, sizeof(word));
-		for (; value != NULL && i < COUNT(shutdown_words); i++)
+		for (; value != NULL && i < countof(shutdown_words); i++)
 			if (strcasecmp(word, shutdown_words[i].word) == 0)
 				break;
-		if (value == NULL || i == COUNT(shutdown_words))
+		if (value == NULL || i == countof(shutdown_words))
 			return config_bad(error,
 					  "argument(s) must be one of the following: "
 					  "default, save, nosave, now, force, safe, failover");
@@ -204,7 +203,7 @@ static void
 show_shutdown(unsigned flags, char value[CONFIG_VALUE_MAX])
 {
 	size_t len = 0;
-	for (size_t i = 0; i < COUNT(shutdown_words); i++)
+	for (size_t i = 0; i < countof(shutdown_words); i++)
 		if (flags == shutdown_words[i].flag || (flags & shutdown_words[i].flag) != 0)
 			len += (size_t)snprintf(value + len, CONFIG_VALUE_MAX - len, "%s%s",
 						len > 0 ? " " : "", shutdown_words[i].word);

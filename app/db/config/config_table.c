@@ -3,6 +3,7 @@
 #include "app/db/config/config_table.h"
 
 #include <limits.h>
+#include <stdcountof.h>
 #include <syslog.h>
 
 #include "proto/base/shard_timeout.h"
@@ -13,6 +14,7 @@
 	}
 #define ALIAS(...) .aliases = {__VA_ARGS__}
 #define FLAGS(...) .flags = (__VA_ARGS__)
+#define APPLY(...) .steps = (__VA_ARGS__)
 
 #define YES_NO(initial_) .kind = KIND_BOOL, .initial = (initial_)
 #define NUMBER(min_, max_, initial_)                                                               \
@@ -35,7 +37,7 @@
 /* The field of a WORD is an enum. Its values follow here in the order of the words. */
 #define READ_AS(field_, ...)                                                                       \
 	READ(field_), .values = (const int[]){__VA_ARGS__},                                        \
-		      .value_count = sizeof((const int[]){__VA_ARGS__}) / sizeof(int)
+		      .value_count = countof(((const int[]){__VA_ARGS__}))
 /* A WORD with synonyms and no field: for each word, the index of the one that is shown. */
 #define SHOWN_AS(...)               .values = ((const int[]){__VA_ARGS__})
 #define ANY(why)                    .note = (why)
@@ -64,13 +66,15 @@ const struct directive config_table[] = {
 	/* network */
 	DIRECTIVE("ip", FLAGS(FIXED | WORDS | DERIVED), SPECIAL(KIND_NETWORK, ""), READ(networks)),
 	DIRECTIVE("gateway", FLAGS(FIXED | WORDS), SPECIAL(KIND_ADDRESS, ""), READ(networks)),
-	DIRECTIVE("bind", FLAGS(WORDS | DERIVED), TEXT("* -::*"), READ(bind)),
-	DIRECTIVE("bind-source-addr", TEXT(""), READ(bind_source_addr)),
-	DIRECTIVE("port", NUMBER(0, 65535, "6379"), READ(port)),
+	DIRECTIVE("bind", FLAGS(WORDS | DERIVED), APPLY(APPLY_LISTENERS), TEXT("* -::*"),
+		  READ(bind)),
+	DIRECTIVE("bind-source-addr", APPLY(APPLY_LISTENERS), TEXT(""), READ(bind_source_addr)),
+	DIRECTIVE("port", APPLY(APPLY_LISTENERS), NUMBER(0, 65535, "6379"), READ(port)),
 	DIRECTIVE("lcore-ports", FLAGS(FIXED), NUMBER(0, 65535, "0"), READ(lcore_port)),
 	DIRECTIVE("maxclients", NUMBER(1, 1000000, "10000"), READ(maxclients)),
 	DIRECTIVE("timeout", NUMBER(0, INT_MAX, "0"), READ(timeout_s)),
-	DIRECTIVE("tcp-keepalive", NUMBER(0, INT_MAX, "300"), READ(tcp_keepalive_s)),
+	DIRECTIVE("tcp-keepalive", APPLY(APPLY_LISTENERS), NUMBER(0, INT_MAX, "300"),
+		  READ(tcp_keepalive_s)),
 	DIRECTIVE("tcp-backlog", FLAGS(FIXED), NUMBER(0, INT_MAX, "511"), READ(tcp_backlog)),
 	DIRECTIVE("socket-mark-id", FLAGS(FIXED), NUMBER(0, UINT_MAX, "0"), READ(socket_mark_id)),
 	DIRECTIVE("unixsocket", FLAGS(FIXED), TEXT(""), READ(unixsocket)),
@@ -105,7 +109,8 @@ const struct directive config_table[] = {
 		  READ(client_query_buffer_limit)),
 	DIRECTIVE("client-output-buffer-limit", FLAGS(WORDS),
 		  SPECIAL(KIND_OUTPUT_LIMITS, OUTPUT_LIMITS), READ(client_output_limit)),
-	DIRECTIVE("notify-keyspace-events", SPECIAL(KIND_EVENTS, ""), READ(notify_classes)),
+	DIRECTIVE("notify-keyspace-events", APPLY(APPLY_SERVER), SPECIAL(KIND_EVENTS, ""),
+		  READ(notify_classes)),
 	DIRECTIVE("tracking-table-max-keys", NUMBER(0, LONG_MAX, "1000000"),
 		  READ(tracking_table_max_keys)),
 	DIRECTIVE("busy-reply-threshold", ALIAS("lua-time-limit"), NUMBER(0, LONG_MAX, "5000"),
@@ -143,39 +148,39 @@ const struct directive config_table[] = {
 	DIRECTIVE("acl-pubsub-default", WORD("allchannels, resetchannels", "resetchannels"),
 		  READ_AS(acl_pubsub_default, PUBSUB_ALL_CHANNELS, PUBSUB_RESET_CHANNELS)),
 	DIRECTIVE("acllog-max-len", NUMBER(0, LONG_MAX, "128"), READ(acllog_max_len)),
-	DIRECTIVE("tls-port", FLAGS(RELOADS_TLS), NUMBER(0, 65535, "0"), READ(tls_port)),
-	DIRECTIVE("tls-replication", FLAGS(RELOADS_TLS | DERIVED), YES_NO("no"),
+	DIRECTIVE("tls-port", APPLY(APPLY_TLS), NUMBER(0, 65535, "0"), READ(tls_port)),
+	DIRECTIVE("tls-replication", FLAGS(DERIVED), APPLY(APPLY_TLS), YES_NO("no"),
 		  READ(tls_replication)),
-	DIRECTIVE("tls-cluster", FLAGS(RELOADS_TLS), YES_NO("no"), READ(tls_cluster)),
-	DIRECTIVE("tls-auth-clients", FLAGS(RELOADS_TLS), WORD("no, yes, optional", "yes"),
+	DIRECTIVE("tls-cluster", APPLY(APPLY_TLS), YES_NO("no"), READ(tls_cluster)),
+	DIRECTIVE("tls-auth-clients", APPLY(APPLY_TLS), WORD("no, yes, optional", "yes"),
 		  READ_AS(tls.auth_clients, TLS_AUTH_NO, TLS_AUTH_YES, TLS_AUTH_OPTIONAL)),
-	DIRECTIVE("tls-ca-cert-dir", FLAGS(RELOADS_TLS), TEXT(""), READ(tls.ca_cert_dir)),
-	DIRECTIVE("tls-ca-cert-file", FLAGS(RELOADS_TLS), TEXT(""), READ(tls.ca_cert_file)),
-	DIRECTIVE("tls-cert-file", FLAGS(RELOADS_TLS), TEXT(""), READ(tls.server.cert_file)),
-	DIRECTIVE("tls-key-file", FLAGS(RELOADS_TLS), TEXT(""), READ(tls.server.key_file)),
-	DIRECTIVE("tls-key-file-pass", FLAGS(RELOADS_TLS | PASSWORD), TEXT(""),
+	DIRECTIVE("tls-ca-cert-dir", APPLY(APPLY_TLS), TEXT(""), READ(tls.ca_cert_dir)),
+	DIRECTIVE("tls-ca-cert-file", APPLY(APPLY_TLS), TEXT(""), READ(tls.ca_cert_file)),
+	DIRECTIVE("tls-cert-file", APPLY(APPLY_TLS), TEXT(""), READ(tls.server.cert_file)),
+	DIRECTIVE("tls-key-file", APPLY(APPLY_TLS), TEXT(""), READ(tls.server.key_file)),
+	DIRECTIVE("tls-key-file-pass", FLAGS(PASSWORD), APPLY(APPLY_TLS), TEXT(""),
 		  READ(tls.server.key_file_pass)),
-	DIRECTIVE("tls-client-cert-file", FLAGS(RELOADS_TLS), TEXT(""), READ(tls.client.cert_file)),
-	DIRECTIVE("tls-client-key-file", FLAGS(RELOADS_TLS), TEXT(""), READ(tls.client.key_file)),
-	DIRECTIVE("tls-client-key-file-pass", FLAGS(RELOADS_TLS | PASSWORD), TEXT(""),
+	DIRECTIVE("tls-client-cert-file", APPLY(APPLY_TLS), TEXT(""), READ(tls.client.cert_file)),
+	DIRECTIVE("tls-client-key-file", APPLY(APPLY_TLS), TEXT(""), READ(tls.client.key_file)),
+	DIRECTIVE("tls-client-key-file-pass", FLAGS(PASSWORD), APPLY(APPLY_TLS), TEXT(""),
 		  READ(tls.client.key_file_pass)),
-	DIRECTIVE("tls-dh-params-file", FLAGS(RELOADS_TLS), TEXT(""), READ(tls.dh_params_file)),
-	DIRECTIVE("tls-protocols", FLAGS(RELOADS_TLS), TEXT(""), READ(tls.protocols)),
-	DIRECTIVE("tls-ciphers", FLAGS(RELOADS_TLS), TEXT(""), READ(tls.ciphers)),
-	DIRECTIVE("tls-ciphersuites", FLAGS(RELOADS_TLS), TEXT(""), READ(tls.ciphersuites)),
-	DIRECTIVE("tls-prefer-server-ciphers", FLAGS(RELOADS_TLS), YES_NO("no"),
+	DIRECTIVE("tls-dh-params-file", APPLY(APPLY_TLS), TEXT(""), READ(tls.dh_params_file)),
+	DIRECTIVE("tls-protocols", APPLY(APPLY_TLS), TEXT(""), READ(tls.protocols)),
+	DIRECTIVE("tls-ciphers", APPLY(APPLY_TLS), TEXT(""), READ(tls.ciphers)),
+	DIRECTIVE("tls-ciphersuites", APPLY(APPLY_TLS), TEXT(""), READ(tls.ciphersuites)),
+	DIRECTIVE("tls-prefer-server-ciphers", APPLY(APPLY_TLS), YES_NO("no"),
 		  READ(tls.prefer_server_ciphers)),
-	DIRECTIVE("tls-session-caching", FLAGS(RELOADS_TLS), YES_NO("yes"),
+	DIRECTIVE("tls-session-caching", APPLY(APPLY_TLS), YES_NO("yes"),
 		  READ(tls.session_caching)),
-	DIRECTIVE("tls-session-cache-size", FLAGS(RELOADS_TLS), NUMBER(0, INT_MAX, "20480"),
+	DIRECTIVE("tls-session-cache-size", APPLY(APPLY_TLS), NUMBER(0, INT_MAX, "20480"),
 		  READ(tls.session_cache_size)),
-	DIRECTIVE("tls-session-cache-timeout", FLAGS(RELOADS_TLS), NUMBER(0, INT_MAX, "300"),
+	DIRECTIVE("tls-session-cache-timeout", APPLY(APPLY_TLS), NUMBER(0, INT_MAX, "300"),
 		  READ(tls.session_cache_timeout_s)),
-	DIRECTIVE("tls-records", FLAGS(RELOADS_TLS), WORD("auto, evp, openssl", "auto"),
+	DIRECTIVE("tls-records", APPLY(APPLY_TLS), WORD("auto, evp, openssl", "auto"),
 		  READ_AS(tls.records, TLS_RECORDS_AUTO, TLS_RECORDS_EVP, TLS_RECORDS_OPENSSL)),
 	DIRECTIVE("tls-auth-clients-user", WORD("CN, URI, off", "off"),
 		  READ_AS(tls.auth_clients_user, TLS_USER_CN, TLS_USER_URI, TLS_USER_OFF)),
-	DIRECTIVE("tls-auto-reload-interval", FLAGS(RELOADS_TLS), NUMBER(0, INT_MAX, "0"),
+	DIRECTIVE("tls-auto-reload-interval", APPLY(APPLY_TLS), NUMBER(0, INT_MAX, "0"),
 		  READ(tls.auto_reload_interval_s)),
 	/* the process */
 	DIRECTIVE("eal-args", FLAGS(FIXED | WORDS), TEXT(""), READ(eal_args)),
@@ -248,7 +253,8 @@ const struct directive config_table[] = {
 	DIRECTIVE("hide-user-data-from-log", YES_NO("yes"),
 		  ANY("keys and values are logged only where an error or a script quotes them")),
 	DIRECTIVE("slowlog-log-slower-than", ALIAS("commandlog-execution-slower-than"),
-		  NUMBER(-1, INT64_MAX, "10000"), READ(slowlog_log_slower_than)),
+		  APPLY(APPLY_SERVER), NUMBER(-1, INT64_MAX, "10000"),
+		  READ(slowlog_log_slower_than)),
 	DIRECTIVE("slowlog-max-len", ALIAS("commandlog-slow-execution-max-len"),
 		  NUMBER(0, INT64_MAX, "128"), READ(slowlog_max_len)),
 	DIRECTIVE("slowlog-entry-max-argc", FLAGS(WARN_ONLY), NUMBER(2, INT_MAX, "32"),
@@ -258,12 +264,12 @@ const struct directive config_table[] = {
 			      "slowlog-entry-max-string-len 128")),
 	DIRECTIVE("key-memory-histograms", YES_NO("no"),
 		  ANY("INFO has no histograms of key sizes")),
-	DIRECTIVE("commandlog-request-larger-than", NUMBER(-1, INT64_MAX, "1048576"),
-		  READ(large_request_bytes)),
+	DIRECTIVE("commandlog-request-larger-than", APPLY(APPLY_SERVER),
+		  NUMBER(-1, INT64_MAX, "1048576"), READ(large_request_bytes)),
 	DIRECTIVE("commandlog-large-request-max-len", NUMBER(0, LONG_MAX, "128"),
 		  READ(large_request_max_len)),
-	DIRECTIVE("commandlog-reply-larger-than", NUMBER(-1, INT64_MAX, "1048576"),
-		  READ(large_reply_bytes)),
+	DIRECTIVE("commandlog-reply-larger-than", APPLY(APPLY_SERVER),
+		  NUMBER(-1, INT64_MAX, "1048576"), READ(large_reply_bytes)),
 	DIRECTIVE("commandlog-large-reply-max-len", NUMBER(0, LONG_MAX, "128"),
 		  READ(large_reply_max_len)),
 	DIRECTIVE("latency-monitor-threshold", NUMBER(0, INT64_MAX, "0"),
@@ -356,14 +362,14 @@ const struct directive config_table[] = {
 	DIRECTIVE("active-defrag-threshold-lower", NUMBER(0, 1000, "10"), ANY(NO_DEFRAG)),
 	DIRECTIVE("active-defrag-threshold-upper", NUMBER(0, 1000, "100"), ANY(NO_DEFRAG)),
 	DIRECTIVE("hash-max-listpack-entries", ALIAS("hash-max-ziplist-entries"),
-		  NUMBER(0, INT_MAX, "512"), READ(hash_max_listpack_entries)),
-	DIRECTIVE("hash-max-listpack-value", ALIAS("hash-max-ziplist-value"), MEMORY(0, "64"),
-		  READ(hash_max_listpack_value)),
+		  APPLY(APPLY_SERVER), NUMBER(0, INT_MAX, "512"), READ(hash_max_listpack_entries)),
+	DIRECTIVE("hash-max-listpack-value", ALIAS("hash-max-ziplist-value"), APPLY(APPLY_SERVER),
+		  MEMORY(0, "64"), READ(hash_max_listpack_value)),
 	DIRECTIVE("zset-max-listpack-entries", ALIAS("zset-max-ziplist-entries"),
-		  NUMBER(0, INT_MAX, "128"), READ(zset_max_listpack_entries)),
-	DIRECTIVE("zset-max-listpack-value", ALIAS("zset-max-ziplist-value"), MEMORY(0, "64"),
-		  READ(zset_max_listpack_value)),
-	DIRECTIVE("set-max-intset-entries", NUMBER(0, INT_MAX, "512"),
+		  APPLY(APPLY_SERVER), NUMBER(0, INT_MAX, "128"), READ(zset_max_listpack_entries)),
+	DIRECTIVE("zset-max-listpack-value", ALIAS("zset-max-ziplist-value"), APPLY(APPLY_SERVER),
+		  MEMORY(0, "64"), READ(zset_max_listpack_value)),
+	DIRECTIVE("set-max-intset-entries", APPLY(APPLY_SERVER), NUMBER(0, INT_MAX, "512"),
 		  READ(set_max_intset_entries)),
 	DIRECTIVE("set-max-listpack-entries", NUMBER(0, LONG_MAX, "128"),
 		  READ(set_max_listpack_entries)),
@@ -375,11 +381,14 @@ const struct directive config_table[] = {
 		  WARN_UNLESS(
 			  "0",
 			  "list compression is not supported, so long lists may need more memory")),
-	DIRECTIVE("stream-node-max-bytes", MEMORY(0, "4096"), READ(stream_node_max_bytes)),
-	DIRECTIVE("stream-node-max-entries", NUMBER(0, INT64_MAX, "100"),
+	DIRECTIVE("stream-node-max-bytes", APPLY(APPLY_SERVER), MEMORY(0, "4096"),
+		  READ(stream_node_max_bytes)),
+	DIRECTIVE("stream-node-max-entries", APPLY(APPLY_SERVER), NUMBER(0, INT64_MAX, "100"),
 		  READ(stream_node_max_entries)),
-	DIRECTIVE("stream-idmp-duration", NUMBER(1, 86400, "100"), READ(stream_idmp_duration)),
-	DIRECTIVE("stream-idmp-maxsize", NUMBER(1, 10000, "100"), READ(stream_idmp_maxsize)),
+	DIRECTIVE("stream-idmp-duration", APPLY(APPLY_SERVER), NUMBER(1, 86400, "100"),
+		  READ(stream_idmp_duration)),
+	DIRECTIVE("stream-idmp-maxsize", APPLY(APPLY_SERVER), NUMBER(1, 10000, "100"),
+		  READ(stream_idmp_maxsize)),
 	DIRECTIVE("array-slice-size", NUMBER(256, 65536, "4096"), ANY(NO_ARRAYS)),
 	DIRECTIVE("array-sparse-kmax", NUMBER(0, 256, "10"), ANY(NO_ARRAYS)),
 	DIRECTIVE("array-sparse-kmin", NUMBER(0, 256, "5"), ANY(NO_ARRAYS)),
@@ -493,8 +502,8 @@ const struct directive config_table[] = {
 		  READ(cluster_announce_human_nodename)),
 	DIRECTIVE("cluster-databases", FLAGS(FIXED), NUMBER(1, INT_MAX, "1"),
 		  READ(cluster_databases)),
-	DIRECTIVE("cluster-slot-stats-enabled", FLAGS(WORDS), SPECIAL(KIND_SLOT_METRICS, "no"),
-		  READ(cluster_slot_stats)),
+	DIRECTIVE("cluster-slot-stats-enabled", FLAGS(WORDS), APPLY(APPLY_SERVER),
+		  SPECIAL(KIND_SLOT_METRICS, "no"), READ(cluster_slot_stats)),
 	DIRECTIVE("cluster-blacklist-ttl", NUMBER(0, INT64_MAX, "60"),
 		  ONLY("60",
 		       "CLUSTER FORGET bans a node for 60 seconds: use cluster-blacklist-ttl 60")),
@@ -541,7 +550,7 @@ const struct directive config_table[] = {
 	DIRECTIVE("cluster-ping-interval", NUMBER(0, INT_MAX, "0"), READ(cluster_ping_interval_ms)),
 };
 
-const size_t config_table_count = sizeof(config_table) / sizeof(config_table[0]);
+const size_t config_table_count = countof(config_table);
 
 const struct config_absent config_absent[] = {
 	{"list-max-ziplist-entries", NULL},
@@ -554,4 +563,4 @@ const struct config_absent config_absent[] = {
 	{"sentinel", "Sentinel mode is not supported: remove the sentinel line"},
 };
 
-const size_t config_absent_count = sizeof(config_absent) / sizeof(config_absent[0]);
+const size_t config_absent_count = countof(config_absent);

@@ -2,9 +2,9 @@
  * rewrite them.
  *
  * A row names the directive and its other names, the kind and range of its value, whether CONFIG
- * SET may change it, and the field of struct config that code reads (size > 0). A row without a
- * field has no effect here. If harmless is NULL, any value is accepted and note says why. Otherwise
- * other values than the harmless ones are refused or warned of, and note gives the remedy.
+ * SET may change it and with which steps, and the field of struct config that code reads. A row
+ * without a field has no effect here. If harmless is NULL, any value is accepted and note says why.
+ * Otherwise other values than the harmless ones are refused or warned of, with note as the remedy.
  */
 #pragma once
 #include "app/db/config/config.h"
@@ -50,12 +50,11 @@ enum config_flag {
 	WARN_ONLY = 8,
 	HIDDEN = 16,      /* CONFIG GET shows it only when asked for its exact name */
 	NOT_LOADING = 32, /* CONFIG SET cannot change it while a data set is loaded */
-	RELOADS_TLS = 64, /* CONFIG SET reads the certificates again */
 	/* The start chooses its default. CONFIG REWRITE writes it only if it was given. */
-	DERIVED = 128,
-	PERCENT = 256,   /* a size may be given as 10%, which is stored as -10 */
-	OR_ZERO = 512,   /* 0 switches it off, and is valid although it is below min */
-	PASSWORD = 1024, /* passwords.h */
+	DERIVED = 64,
+	PERCENT = 128,  /* a size may be given as 10%, which is stored as -10 */
+	OR_ZERO = 256,  /* 0 switches it off, and is valid although it is below min */
+	PASSWORD = 512, /* passwords.h */
 };
 
 #define ALIASES_MAX 2
@@ -65,6 +64,7 @@ struct directive {
 	const char *aliases[ALIASES_MAX]; /* older or newer names of the same directive */
 	enum config_kind kind;
 	unsigned flags;
+	unsigned steps;      /* enum config_step */
 	const char *field;   /* its field in struct config; NULL: no code reads it */
 	size_t offset, size; /* of that field; size is 0 without one */
 	int64_t min, max;
@@ -114,7 +114,7 @@ enum config_result config_take_special(struct config *config, const struct direc
 void config_show_special(const struct config *config, const struct directive *row,
 			 char value[CONFIG_VALUE_MAX]);
 /* These allocate and free a buffer on libc's heap. The first returns NULL without memory. */
-char *config_buffer_create(size_t size);
+[[nodiscard]] char *config_buffer_create(size_t size);
 void config_buffer_free(void *buffer);
 /* Parses a size such as "64mb". Returns false if it is malformed. */
 bool config_parse_memory(const char *text, int64_t *value);

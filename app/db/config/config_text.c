@@ -13,6 +13,7 @@
 #include "app/db/config/config_lines.h"
 #include "app/db/config/config_table.h"
 #include "proto/base/crc64.h"
+#include "proto/base/hex.h"
 
 #define BLANKS " \t\r\v\f"
 
@@ -37,15 +38,6 @@ add_separator(struct line *line)
 	line->words[line->len++] = keeps_words(line) ? '\0' : ' ';
 }
 
-static int
-hex_digit(char c)
-{
-	if (c >= '0' && c <= '9')
-		return c - '0';
-	c = (char)(c | 0x20);
-	return c >= 'a' && c <= 'f' ? c - 'a' + 10 : -1;
-}
-
 /* Decodes the escape that follows a backslash inside double quotes. */
 static bool
 take_escape(const char **at, const char *end, char *c)
@@ -57,8 +49,9 @@ take_escape(const char **at, const char *end, char *c)
 	const char *known = memchr(from, *p, sizeof(from) - 1);
 	if (known != NULL) {
 		*c = to[known - from];
-	} else if (*p == 'x' && end - p > 2 && hex_digit(p[1]) >= 0 && hex_digit(p[2]) >= 0) {
-		*c = (char)(hex_digit(p[1]) * 16 + hex_digit(p[2]));
+	} else if (*p == 'x' && end - p > 2 && hex_digit((uint8_t)p[1]) >= 0 &&
+		   hex_digit((uint8_t)p[2]) >= 0) {
+		*c = (char)(hex_digit((uint8_t)p[1]) * 16 + hex_digit((uint8_t)p[2]));
 		p += 2;
 	} else {
 		*c = *p;

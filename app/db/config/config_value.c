@@ -3,6 +3,7 @@
 #include <errno.h>
 #include <inttypes.h>
 #include <stdckdint.h>
+#include <stdcountof.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
@@ -39,7 +40,7 @@ config_parse_memory(const char *text, int64_t *value)
 	int64_t n = strtoll(text, &end, 10);
 	if (errno != 0 || end == text || n < 0)
 		return false;
-	for (size_t i = 0; i < sizeof(units) / sizeof(units[0]); i++)
+	for (size_t i = 0; i < countof(units); i++)
 		if (strcasecmp(end, units[i].unit) == 0)
 			return !ckd_mul(value, n, units[i].factor);
 	return false;

@@ -196,7 +196,6 @@ struct config { /* directives that no code reads are only kept as texts, in entr
 	/* TLS */
 	bool tls_replication, tls_cluster;
 	struct tls_values tls;
-	uint32_t tls_version; /* counts the times that a directive of TLS was set, to any value */
 	/* the process */
 	/* EAL's arguments, separated by blanks, so that a file is enough to start a node. */
 	char eal_args[CONFIG_VALUE_MAX];

@@ -27,8 +27,7 @@ notify_text(uint32_t classes, char text[NOTIFY_TEXT_MAX])
 	size_t len = 0;
 	if ((classes & NOTIFY_ALL) == NOTIFY_ALL) {
 		text[len++] = 'A';
-		classes &= ~(uint32_t)(NOTIFY_ALL |
-				       NOTIFY_NEW); /* as Redis: n is not shown beside A */
+		classes &= ~(uint32_t)NOTIFY_ALL;
 	}
 	for (unsigned i = 0; letters[i] != '\0'; i++)
 		if (classes & UINT32_C(1) << i)

@@ -1,6 +1,8 @@
 /* app/db/config/ports.c - with tls-cluster, tls-port takes the place of port in the cluster. */
 #include "app/db/config/ports.h"
 
+#include <stdcountof.h>
+
 #define LCORES_MAX 15
 /* Ports above 57343 are source ports of the bus. */
 #define LCORE_PORT_MAX (57343 - LCORES_MAX + 1)
@@ -54,7 +56,7 @@ config_listening_ports(const struct config *config, uint16_t bus_port, uint16_t 
 		       unsigned data_lcores, uint16_t ports[CONFIG_PORTS_MAX])
 {
 	const uint16_t single[] = {config->port, config->tls_port, bus_port, sentinel_port};
-	for (size_t i = 0; i < sizeof(single) / sizeof(single[0]); i++)
+	for (size_t i = 0; i < countof(single); i++)
 		if (single[i] != 0)
 			*ports++ = single[i];
 	for (unsigned i = 0; config->lcore_port != 0 && i < data_lcores && i < LCORES_MAX; i++)

@@ -5,7 +5,6 @@
 #include <stdio.h>
 #include <string.h>
 
-#include "app/db/config/config.h"
 #include "app/db/config/ports.h"
 #include "app/db/config/set_settings.h"
 #include "proto/base/address.h"

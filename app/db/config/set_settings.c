@@ -5,6 +5,7 @@
 #include <string.h>
 
 #include "app/db/config/slot_metrics.h"
+#include "proto/bus/msg.h"
 
 bool
 config_is_sharded(const struct config *config)
@@ -26,6 +27,36 @@ config_primary_password(const struct config *config)
 	bool is_implied = replica_set_exists(&config->replica_set) && config->masterauth.len == 0 &&
 			  config->masteruser[0] == '\0';
 	return config_secret_bytes(is_implied ? &config->requirepass : &config->masterauth);
+}
+
+const char *
+config_announced_ip(const struct config *config)
+{
+	bool is_implied = replica_set_exists(&config->replica_set) &&
+			  config->cluster_announce_ip[0] == '\0' &&
+			  strlen(config->replica_announce_ip) < BUS_IP_LEN;
+	return is_implied ? config->replica_announce_ip : config->cluster_announce_ip;
+}
+
+/* replica-announce-port stands for the port that replication uses. */
+uint16_t
+config_announced_port(const struct config *config, bool tls)
+{
+	uint16_t port = tls ? config->cluster_announce_tls_port : config->cluster_announce_port;
+	bool is_implied = replica_set_exists(&config->replica_set) && port == 0 &&
+			  tls == config->tls_replication;
+	return is_implied ? config->replica_announce_port : port;
+}
+
+int32_t
+config_priority(const struct config *config)
+{
+	bool in_set = replica_set_exists(&config->replica_set);
+	if (in_set && config->replica_priority == 0)
+		return INT32_MAX;
+	return in_set && config->cluster_replica_priority == 0
+		       ? (int32_t)config->replica_priority - SET_USUAL_PRIORITY
+		       : (int32_t)config->cluster_replica_priority;
 }
 
 void
@@ -59,8 +90,12 @@ config_refuse_set(const struct config *config)
 	if (!config->sync_eligible)
 		return "replica-set needs all three nodes as members: remove sync-eligible no";
 	if (config->cluster_replica_no_failover == NO_FAILOVER_YES)
-		return "replica-set needs all three nodes as members: use cluster-replica-priority "
+		return "replica-set needs all three nodes as members: use replica-priority 0 "
 		       "instead of cluster-replica-no-failover yes";
+	if (strlen(config->replica_announce_ip) >= BUS_IP_LEN &&
+	    config->cluster_announce_ip[0] == '\0' && config->cluster_announce_hostname[0] == '\0')
+		return "replica-set takes a replica-announce-ip of up to 45 characters: use "
+		       "cluster-announce-hostname with cluster-preferred-endpoint-type hostname";
 	if (config->lcore_port != 0)
 		return "replica-set shows no slots to clients: remove lcore-ports";
 	if (slot_metrics_of(config->cluster_slot_stats) != 0)

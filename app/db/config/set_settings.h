@@ -5,12 +5,21 @@
 #define SET_SHARD_TIMEOUT_MS 1000u /* the default of cluster-shard-timeout in a set */
 #define SET_ELECTION_MS      200u  /* clients wait for that timeout, and this much longer */
 
+constexpr int32_t SET_USUAL_PRIORITY = 100; /* the replica-priority of cluster-replica-priority 0 */
+
 /* Returns whether clients see slots: in cluster mode, unless the node is in a set. */
 bool config_is_sharded(const struct config *config);
-/* Returns how long a client waits for a synchronous shard that does not serve. */
+/* Returns how long a client waits for a synchronous shard whose other members are silent. */
 uint64_t config_shard_wait_ms(const struct config *config);
 /* Returns the password for other nodes: masterauth, or in a set without it, requirepass. */
 struct span config_primary_password(const struct config *config);
+
+/* A set also obeys the directives by which a replica instructs Sentinel. The next three return the
+ * value of a directive cluster-*, or if that has its default, the value of Sentinel's. */
+const char *config_announced_ip(const struct config *config);
+uint16_t config_announced_port(const struct config *config, bool tls);
+/* replica-priority 0 counts in any case, and gives INT32_MAX. */
+int32_t config_priority(const struct config *config);
 
 /* Sets the directives whose defaults depend on replica-set, unless they are given. */
 void config_imply_set(struct config *config);

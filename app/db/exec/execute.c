@@ -19,11 +19,10 @@
 
 /* CLIENT REPLY OFF and SKIP: what the command writes goes nowhere. */
 static bool
-nowhere_room(struct resp_writer *w, size_t need)
+nowhere_room(struct resp_writer *w, size_t)
 {
 	/* With only unaligned thread-local data, mold 1.10 may link a broken program. */
 	static thread_local alignas(64) uint8_t bin[RESP_ROOM_MAX];
-	(void)need;
 	w->at = bin;
 	w->end = bin + sizeof(bin);
 	return true;
@@ -77,8 +76,8 @@ void
 server_end_barrier(struct server *server)
 {
 	for (unsigned i = 0; i < server->group->count; i++) /* the actor may have used any view */
-		if (i != server->member)
-			take_ready_keys(server, server->group->members[i]);
+		if (i != server->number)
+			take_ready_keys(server, server->group->servers[i]);
 	blocked_clients_serve(server);
 	memory_settle(server);
 	keyspace_set_exclusive(server->keys, false);
@@ -215,6 +214,15 @@ feed_outcome(struct server *server, const struct call *call, const char *error)
 		feed_call(server, call);
 }
 
+/* A client has written to a writable replica. */
+static NOINLINE void
+note_own_write(struct server *server, const struct call *call)
+{
+	if (call_flags(call) & COMMAND_WRITE)
+		atomic_store(&server->group->has_own_changes, true);
+	own_times_note(server, call);
+}
+
 static ALWAYS_INLINE void
 run(struct server *server, struct call *call, struct resp_writer *w)
 {
@@ -238,8 +246,8 @@ run(struct server *server, struct call *call, struct resp_writer *w)
 	if (feeds && !server->feed.by_handler && before != changes_so_far(server))
 		feed_outcome(server, call, w->errors != errors ? w->error : NULL);
 	if (writes && __builtin_expect(!server->config.replica_read_only, false) &&
-	    server_is_replica(server) && (session->flags & SESSION_PRIMARY) == 0)
-		own_times_note(server, call);
+	    node_role(server->group) != ROLE_PRIMARY && (session->flags & SESSION_PRIMARY) == 0)
+		note_own_write(server, call);
 	if (notifies)
 		notify_end(server, call);
 	if (__builtin_expect(server->observers != 0, false))

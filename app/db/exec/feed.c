@@ -6,6 +6,7 @@
  */
 #include "app/db/exec/feed.h"
 
+#include <stdcountof.h>
 #include <string.h>
 
 #include "app/db/exec/server_internal.h"
@@ -170,7 +171,7 @@ prepare(struct server *server, size_t size)
 	return true;
 }
 
-/* The members' bytes alternate in the stream, so each member's part ends in database 0. */
+/* The servers' bytes alternate in the stream, so each server's part ends in database 0. */
 static void
 return_to_first_database(struct server *server)
 {
@@ -363,7 +364,7 @@ wrap(struct server *server, const struct feed_words *words, struct span key)
 {
 	struct feed *f = &server->feed;
 	const struct span head[] = {SPAN("EVAL"), SPAN(WRAPPER_SCRIPT), SPAN("1"), key};
-	static_assert(sizeof(head) / sizeof(head[0]) == WRAPPER_ARGS - 1, "the header follows");
+	static_assert(countof(head) == WRAPPER_ARGS - 1, "the header follows");
 	char count[NUMBER_SIZE_MAX];
 	size_t end = f->len;
 	if (!reserve(server, 2 * (size_of(head, WRAPPER_ARGS - 1) + 2 * (size_t)HEADER_SIZE)))

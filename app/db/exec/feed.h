@@ -9,7 +9,7 @@
  * - Rule "Replay gives the same data". Applying the feed in order to the previous data gives the
  *   present data, at any later time and on any node.
  * - Rule "Database of the feed". A command is fed for the selected database, after a SELECT if that
- *   is not the feed's. With several members, whose bytes alternate in the stream, all that
+ *   is not the feed's. With several servers, whose bytes alternate in the stream, all that
  *   feed_take() returns begins and ends in database 0. A node that uses only database 0 feeds no
  *   SELECT.
  * - Rule "Atomic units". What one command, transaction or script feeds is one command or one MULTI

@@ -1,4 +1,4 @@
-/* app/db/exec/gather.c - the sums of a command that asks every member. */
+/* app/db/exec/gather.c - the sums of a command that asks every server. */
 #include "app/db/exec/gather.h"
 
 #include <string.h>
@@ -6,9 +6,8 @@
 #include "app/db/exec/server_internal.h"
 
 static void
-add_nothing(struct server *member, const struct call *call, struct gathered *g)
+add_nothing(struct server *, const struct call *, struct gathered *)
 {
-	(void)member, (void)call, (void)g;
 }
 
 const struct gather gather_nothing = {.share = add_nothing};
@@ -51,7 +50,7 @@ gather_run(struct server *server, struct call *call, struct resp_writer *w,
 		return;
 	}
 	for (unsigned i = 0; i < server->group->count; i++)
-		call->command->gather->share(server->group->members[i], call, &g);
+		call->command->gather->share(server->group->servers[i], call, &g);
 	server->gathered = &g;
 	handler(server, call, w);
 	server->gathered = NULL;

@@ -1,12 +1,12 @@
-/* app/db/exec/gather.h - commands that ask every member, one after another, while the others go on:
+/* app/db/exec/gather.h - commands that ask every server, one after another, while the others go on:
  * INFO, CLIENT LIST, LATENCY and SLOWLOG.
  *
- *     home --> last member --> ... --> member 1 --> member 0 --------------------> home
+ *     home --> last server --> ... --> server 1 --> server 0 --------------------> home
  *              its share               its share    its share, then the handler
  *
- * - Each member adds its share between two commands of its own. So the shares show different
+ * - Each server adds its share between two commands of its own. So the shares show different
  *   moments, but each has the effects of all commands that had replies before this one came.
- * - The handler finds the shares in server->gathered. If that is NULL, it looks at all members
+ * - The handler finds the shares in server->gathered. If that is NULL, it looks at all servers
  *   itself: there is only one, or all stand still (inside MULTI, for a script).
  */
 #pragma once
@@ -18,7 +18,7 @@ struct resp_writer;
 struct server;
 
 struct gathered {
-	/* A share writes here. Its output precedes that of members with higher numbers. */
+	/* A share writes here. Its output precedes that of servers with higher numbers. */
 	struct resp_writer *w;
 	bool failed;    /* some share had no memory for what it writes */
 	uint64_t bytes; /* written so far */
@@ -29,16 +29,16 @@ struct gathered {
 	void (*append)(struct gathered *g, struct resp_writer *w);
 };
 
-/* This is the field gather of a command's row. share() runs once on each member. */
+/* This is the field gather of a command's row. share() runs once on each server. */
 struct gather {
 	/* Returns the size of gathered.sums. It is NULL for a command without sums. */
 	size_t (*size)(const struct server *server, const struct call *call);
-	void (*share)(struct server *member, const struct call *call, struct gathered *g);
-	/* Releases what the sums refer to, on any member. It may be NULL. */
+	void (*share)(struct server *server, const struct call *call, struct gathered *g);
+	/* Releases what the sums refer to, on any server. It may be NULL. */
 	void (*end)(struct server *server, struct gathered *g);
 };
 
-/* This has no shares. It is for a command that reads what only member 0 may read. */
+/* This has no shares. It is for a command that reads what only server 0 may read. */
 extern const struct gather gather_nothing;
 
 /* Runs a handler that needs server->gathered->sums, and first adds all shares if nobody has

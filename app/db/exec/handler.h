@@ -51,7 +51,7 @@ struct entry *peek_first_key(struct server *server, struct call *call);
 bool check_type(const struct entry *e, enum value_type type, struct resp_writer *w);
 /* Replies with a string entry's value, or with null if e is NULL. */
 void reply_value(struct server *server, const struct entry *e, struct resp_writer *w);
-/* Replies with a blob of this server or, inside a barrier, of any member. The writer copies it or
+/* Replies with a blob of this server or, inside a barrier, of any other. The writer copies it or
  * takes a reference of its own. */
 void reply_blob(struct server *server, struct blob *blob, struct resp_writer *w);
 void reply_out_of_memory(struct resp_writer *w);

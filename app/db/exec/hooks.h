@@ -36,11 +36,11 @@ struct node_memory {       /* bytes */
 	uint64_t links;    /* the buffers of the cluster bus */
 };
 
-#define SERVER_GROUP_MAX 15 /* members of a group: data lcores */
+#define SERVER_GROUP_MAX 15 /* servers of a group: data lcores */
 
 /* Each data lcore adds its own figures here, because no other lcore may read them. */
 struct node_figures {
-	uint64_t clients[SERVER_GROUP_MAX]; /* by member */
+	uint64_t clients[SERVER_GROUP_MAX]; /* by server */
 	uint64_t half_open, migrate_links;
 	/* These count frames in and out under --impair: all, lost, duplicated, reordered and
 	 * corrupted. */
@@ -52,7 +52,7 @@ struct lcore_hooks {
 	void *owner; /* struct data_lcore */
 	/* Adds the owner's figures to sum. It is called on that lcore or inside a barrier. */
 	void (*figures)(void *owner, struct node_figures *sum);
-	/* Adds "name:value\r\n" lines to a section of INFO, such as "dpdk". It is called on member
+	/* Adds "name:value\r\n" lines to a section of INFO, such as "dpdk". It is called on server
 	 * 0's lcore or inside a barrier. */
 	void (*info)(void *owner, const char *section, const struct node_figures *figures,
 		     struct text *text);
@@ -61,14 +61,14 @@ struct lcore_hooks {
 	/* Adds the traffic and the turns since the last call to the server's counters. It is called
 	 * on the owner's lcore or inside a barrier. */
 	void (*count_traffic)(void *owner);
-	/* stop_others stops all other members in the middle of a command, and resume_others
+	/* stop_others stops all other servers in the middle of a command, and resume_others
 	 * resumes them. Only the holder of LOCK_ANY_KEY may do so. */
 	void (*stop_others)(void *owner);
 	void (*resume_others)(void *owner);
 	/* Lets time pass while a script waits for a slot, and keeps connections going. polls counts
 	 * the calls for this slot. */
 	void (*await_slot)(void *owner, unsigned polls);
-	void (*wake_others)(void *owner); /* the other members, if they sleep */
+	void (*wake_others)(void *owner); /* the other servers, if they sleep */
 	/* Keeps connections going during a long script. With busy, clients get BUSY errors. */
 	void (*process_events)(void *owner, bool busy);
 	/* Logs a line for redis.log(). level is an enum script_log_level. */
@@ -83,7 +83,7 @@ struct lcore_hooks {
 	/* Applies the ports and TLS settings of a CONFIG SET, inside a barrier and before the
 	 * servers get the configuration. Returns NULL, or the error after changing nothing. */
 	const char *(*reconfigure)(void *owner, const struct call *call,
-				   const struct config *changed);
+				   const struct config *changed, unsigned steps);
 	/* Returns whether a call that is bound for the barrier has to wait, because a helper thread
 	 * reads the files that it needs. Nobody announces the end, so the caller asks again. */
 	bool (*awaits_files)(void *owner, const struct call *call);
@@ -106,15 +106,15 @@ struct serve_hooks {
 	 * or received bytes since the last call.
 	 */
 	bool (*moves)(struct session *session);
-	/* Sends a copy of a published message. targets has a bit for each member that gets it, and
+	/* Sends a copy of a published message. targets has a bit for each server that gets it, and
 	 * PUBSUB_NODES for the other nodes. */
 	void (*publish)(void *owner, uint32_t targets, unsigned kind, struct span channel,
 			struct span text);
 	/* Appends the feed to the replication stream, and mails the published messages. */
 	void (*reveal)(void *owner);
-	/* Delivers the messages that other members have sent. */
+	/* Delivers the messages that other servers have sent. */
 	void (*receive)(void *owner);
-	/* Prepares the writer of a blocked client for a reply that this member writes. */
+	/* Prepares the writer of a blocked client for a reply that this server writes. */
 	void (*open_reply)(void *owner, struct blocked_client *blocked_client);
 	/* Takes over the transfer of a MIGRATE, and replies later. Returns false if it cannot do so
 	 * here; then the caller keeps the transfer. */

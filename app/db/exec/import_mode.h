@@ -10,7 +10,7 @@
 static inline bool
 server_imports(const struct server *server)
 {
-	return server->config.import_mode && !server_is_replica(server);
+	return server->config.import_mode && node_role(server->group) == ROLE_PRIMARY;
 }
 
 /* Deletes the expired keys of a write before it runs, so that replicas get the same result. */

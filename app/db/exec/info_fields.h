@@ -7,6 +7,7 @@
  *     INFO_ADD(t, fields);
  */
 #pragma once
+#include <stdcountof.h>
 #include <stddef.h>
 #include <stdint.h>
 
@@ -33,7 +34,7 @@ struct info_field {
 /* clang-format on */
 
 /* Appends a line for each row of an array. */
-#define INFO_ADD(t, fields) info_add(t, fields, sizeof(fields) / sizeof((fields)[0]))
+#define INFO_ADD(t, fields) info_add(t, fields, countof(fields))
 void info_add(struct text *t, const struct info_field *fields, size_t count);
 
 void info_write_number(struct text *t, const struct info_field *field);

@@ -82,7 +82,7 @@ used_and_counted(const struct server *server)
 			 allocator_kept(server->data));
 }
 
-/* Estimates the node's memory from the budget. With one member the figure is exact. */
+/* Estimates the node's memory from the budget. With one server the figure is exact. */
 static uint64_t
 used_by_all_about(struct server *server)
 {
@@ -183,7 +183,7 @@ memory_overdrawn_by_buffers(const struct server *server)
 {
 	uint64_t bytes = 0;
 	for (unsigned i = 0; i < server->group->count; i++)
-		bytes += allocator_overdrawn(server->group->members[i]->allocator);
+		bytes += allocator_overdrawn(server->group->servers[i]->allocator);
 	return bytes;
 }
 
@@ -203,7 +203,7 @@ memory_is_short(struct server *server)
 static bool
 is_exempt(const struct server *server)
 {
-	return server->config.replica_ignore_maxmemory && server_is_replica(server);
+	return server->config.replica_ignore_maxmemory && node_role(server->group) != ROLE_PRIMARY;
 }
 
 /* Returns whether to spare live keys, because another lcore is freeing deleted ones (rule
@@ -222,7 +222,8 @@ waits_for_others(struct server *server)
 static bool
 may_evict(const struct server *server)
 {
-	return policy_of(server) != EVICT_NOTHING && !is_exempt(server) && !server->writes_paused;
+	return policy_of(server) != EVICT_NOTHING && !is_exempt(server) &&
+	       !server_was_delayed(server, ACTION_CHANGE);
 }
 
 static void
@@ -235,6 +236,8 @@ evict(struct server *server, const struct key *key)
 	keyspace_delete(server->keys, key, 0);    /* at time 0 it cannot count as expired */
 	keyspace_count_changes(server->keys, -1); /* as in Redis, it is no reason to save */
 	server->counters.evicted_keys++;
+	if (node_role(server->group) != ROLE_PRIMARY)
+		atomic_store(&server->group->has_own_changes, true);
 	server->memory.has_unused_database |=
 		keyspace_database_is_unused(server->keys, keyspace_selected(server->keys));
 }
@@ -402,7 +405,7 @@ memory_after_batch(struct server *server, size_t used_before)
 		set_over(server, is_over(server) && eviction_helps(server));
 }
 
-/* Deleted data counts as free, whichever member holds it, since the call frees what it adds. */
+/* Deleted data counts as free, whichever server holds it, since the call frees what it adds. */
 static bool
 release_for_call(struct server *server)
 {
@@ -499,7 +502,7 @@ make_room(struct server *server, const struct call *call)
 	if (made && fits(server, call))
 		return true;
 	/* Neither a replica nor a paused primary may evict, so they refuse nothing for memory. */
-	if (is_exempt(server) || server->writes_paused)
+	if (is_exempt(server) || server_was_delayed(server, ACTION_CHANGE))
 		return true;
 	if (!made) {
 		timing_begin_early(server, call);
@@ -548,7 +551,8 @@ memory_awaits_copy(struct server *server, const struct call *call)
 {
 	keyspace_select(server->keys, call->session->db);
 	size_t len = call->queues ? 0 : keyspace_long_string(server->keys, &call->key);
-	if (len == 0 || call->command->string_end(call, 0) == 0 || server_is_replica(server))
+	if (len == 0 || call->command->string_end(call, 0) == 0 ||
+	    node_role(server->group) != ROLE_PRIMARY)
 		return false;
 	if (is_over(server) &&
 	    !(may_evict(server) && evict_is_possible(server->keys, policy_of(server))))
@@ -664,7 +668,7 @@ move_at_leisure(struct server *server)
 {
 	uint64_t started = server->turn.ticks;
 	server->memory.moves_owed = 0; /* the shortage is over, so writes wait no longer */
-	if (!defrag_is_running(server->keys) && (server->member != 0 || !waste_has_lasted(server)))
+	if (!defrag_is_running(server->keys) && (server->number != 0 || !waste_has_lasted(server)))
 		return;
 	server->memory.waste_since_us = server->now_us;
 	if (server->now_us < server->memory.defrag_at_us)
@@ -682,7 +686,7 @@ move_at_leisure(struct server *server)
 void
 memory_tick(struct server *server)
 {
-	if (server->member == 0)
+	if (server->number == 0)
 		repay_overdraft(server);
 	if (is_plentiful(server) && !defrag_is_copying(server->keys)) {
 		move_at_leisure(server);
@@ -693,7 +697,8 @@ memory_tick(struct server *server)
 	used_by_all_about(server); /* for the peak, and for the lcore that finds memory short */
 	client_memory_settled(server);
 	bool over = is_over(server);
-	note_excess(server, over && !is_exempt(server) && !server->writes_paused);
+	note_excess(server,
+		    over && !is_exempt(server) && !server_was_delayed(server, ACTION_CHANGE));
 	if (over)
 		look_for_unused_database(server);
 	set_over(server, over && eviction_helps(server));

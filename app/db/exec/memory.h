@@ -65,7 +65,7 @@ struct repayment {
 };
 
 /* This is one server's part of the accounting. */
-struct memory_member {
+struct server_memory {
 	int64_t credit;          /* the bytes taken from the group's budget */
 	uint64_t snapshot_bytes; /* bytes of a snapshot's buffers (rule "Uncounted memory") */
 	uint64_t moves_owed;     /* steps of defragmentation that writes have made necessary */
@@ -74,7 +74,7 @@ struct memory_member {
 	/* Bytes of writes that have yet to free deleted data (rule "Writes free deleted data"). */
 	size_t added;
 	uint64_t waste_since_us, defrag_at_us; /* these pace defragmentation without a shortage */
-	struct repayment repayment;            /* only member 0 uses it */
+	struct repayment repayment;            /* only server 0 uses it */
 	bool has_unused_database; /* the next barrier frees its tables (rule "Keys go last") */
 	bool was_short;           /* memory has run out at some time */
 	bool over;                /* memory is above maxmemory, and memory_tick() has to evict */
@@ -93,7 +93,7 @@ uint64_t memory_buffers_not_counted(const struct server *server);
 uint64_t memory_of_snapshots(const struct server *server);
 /* Returns the node's present limit (rule "Short of pages"), or UINT64_MAX if there is none. */
 uint64_t memory_limit(struct server *server);
-/* Returns the bytes that the buffers of all members have in the overdraft. */
+/* Returns the bytes that the buffers of all servers have in the overdraft. */
 uint64_t memory_overdrawn_by_buffers(const struct server *server);
 /* Returns whether the node lacks pages, holds more than its capacity, or has just refused a write
  * that would fit without the clients' buffers. maxmemory plays no part. */

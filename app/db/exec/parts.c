@@ -40,9 +40,9 @@ server_group(const struct server *server)
 }
 
 unsigned
-server_member(const struct server *server)
+server_number(const struct server *server)
 {
-	return server->member;
+	return server->number;
 }
 
 struct server_hooks *
@@ -131,21 +131,17 @@ server_set_expiry_clock(struct server *server, uint64_t unix_ms)
 }
 
 uint64_t
-server_paused_until_us(const struct server *server)
+server_pause_ends_at(const struct server *server)
 {
-	return server->pause.until_us;
+	uint64_t at = server->now_us < server->pause.until_us ? server->pause.until_us : UINT64_MAX;
+	uint64_t failover = atomic_load(&server->group->failover_until_us);
+	return failover != 0 && failover < at ? failover : at;
 }
 
 bool
-server_writes_are_paused(const struct server *server)
+server_was_delayed(const struct server *server, uint32_t actions)
 {
-	return server->writes_paused;
-}
-
-void
-server_set_writes_paused(struct server *server, bool paused)
-{
-	server->writes_paused = paused;
+	return (server->delayed & actions) != 0;
 }
 
 bool

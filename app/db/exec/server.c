@@ -4,9 +4,9 @@
 #include <string.h>
 
 #include "app/db/exec/admit/redirect.h"
+#include "app/db/exec/admit/set_gate.h"
 #include "app/db/exec/clients/users.h"
 #include "app/db/exec/memory.h"
-#include "app/db/exec/node_role.h"
 #include "app/db/exec/own_times.h"
 #include "app/db/exec/server_internal.h"
 #include "app/db/exec/stats/slot_stats.h"
@@ -39,10 +39,13 @@ length_limit(uint64_t bytes)
 }
 
 void
-server_config_changed(struct server *server)
+server_config_changed(struct server *server, unsigned steps)
 {
 	const struct config *config = &server->config;
-	command_index_name(server);
+	command_index_name(server); /* renamed commands point into the configuration */
+	memory_config_changed(server);
+	if (!(steps & APPLY_SERVER))
+		return;
 	server->rules = (struct collection_rules){
 		.secret = server->rules.secret,
 		.hash_entries_max = config->hash_max_listpack_entries,
@@ -56,7 +59,6 @@ server_config_changed(struct server *server)
 		.idmp_max_ids = config->stream_idmp_maxsize,
 	};
 	notify_config_changed(server);
-	memory_config_changed(server);
 	timing_config_changed(server);
 	slot_stats_config_changed(server);
 }
@@ -64,10 +66,10 @@ server_config_changed(struct server *server)
 static bool
 open_keys(struct server *server, const struct server_options *options)
 {
-	server->keys = options->member == 0
+	server->keys = options->number == 0
 			       ? keyspace_create(server->data, options->hash_secret,
 						 config_databases(options->config))
-			       : keyspace_join(options->group->members[0]->keys, server->data);
+			       : keyspace_join(options->group->servers[0]->keys, server->data);
 	if (server->keys == NULL)
 		return false;
 	server->watch = (struct keyspace_watch){.owner = server,
@@ -94,7 +96,7 @@ server_create(const struct server_options *options)
 	server->allocator = a;
 	server->data = options->data != NULL ? options->data : a;
 	server->watch_allocator = options->watches != NULL ? options->watches : server->data;
-	server->member = options->member;
+	server->number = options->number;
 	server->commands = options->commands;
 	server->stats.commands = a->alloc(a, call_rows(server) * sizeof(server->stats.commands[0]));
 	server->stats.histograms =
@@ -113,20 +115,20 @@ server_create(const struct server_options *options)
 	memset(server->stats.histograms, 0,
 	       call_rows(server) * sizeof(server->stats.histograms[0]));
 	server->group = options->group != NULL ? options->group : &server->alone;
-	server->alone = (struct server_group){.count = 1, .members = {server}};
+	server->alone = (struct server_group){.count = 1, .servers = {server}};
 	if (options->group != NULL)
-		options->group->members[options->member] = server;
+		options->group->servers[options->number] = server;
 	server->hooks = options->hooks;
 	server->identity.version = options->version;
 	server->active_expire = true;
 	server->turn.share = (struct turn_share){UINT64_MAX, UINT64_MAX};
 	server->identity.started_us = options->now_us;
 	server->stats.samples[0].at_us = server->stats.samples[1].at_us = options->now_us;
-	server->sessions.next_id = options->member + 1;
+	server->sessions.next_id = options->number + 1;
 	prng_seed(&server->prng, options->seed);
 	make_run_id(server);
 	name_secret_init(&server->rules.secret, options->hash_secret);
-	server_config_changed(server);
+	server_config_changed(server, APPLY_SERVER);
 	server_set_time(server, options->unix_ms, options->now_us);
 	blocked_clients_init(server);
 	pubsub_init(server);
@@ -145,7 +147,7 @@ server_destroy(struct server *server)
 	own_times_free(server);
 	redirect_free(server);
 	server->commands.scripts.destroy(server);
-	if (server->group != NULL && server->member == 0) { /* for all members */
+	if (server->group != NULL && server->number == 0) { /* for all servers */
 		keyspace_set_exclusive(server->keys, true);
 		watch_tables_free(server);
 		pubsub_free(server);
@@ -207,12 +209,6 @@ server_wall_us(const struct server *server)
 	return hooks->wall_us != NULL ? hooks->wall_us(hooks->owner) : server->wall_ms * 1000;
 }
 
-bool
-server_is_replica(const struct server *server)
-{
-	return node_role(group_mode(server->group)) != ROLE_PRIMARY;
-}
-
 uint32_t
 group_mode(const struct server_group *group)
 {
@@ -220,8 +216,12 @@ group_mode(const struct server_group *group)
 				    : atomic_load_explicit(&group->mode, memory_order_acquire);
 }
 
+/* Nobody must take a new member of a set for an empty primary. Outside a cluster, the role is that
+ * of the last REPLICAOF, as in Redis. */
 bool
-group_has_handed_over(const struct server_group *group)
+node_shows_replica(const struct server_group *group)
 {
-	return atomic_load(&group->hands_over) && node_role(group_mode(group)) == ROLE_REPLICA;
+	if (group->slots != NULL)
+		return node_follows(group) || group_is_new_member(group);
+	return node_acts_as_replica(group_mode(group)) && !group_has(group, STOP_RECALL);
 }

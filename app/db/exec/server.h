@@ -2,15 +2,15 @@
  *
  *     argv --> call_identify() : finds the command, its key and its route; starts the prefetch
  *          --> call_prefetch() : prefetches the entries of up to CALL_GROUP_MAX calls
- *          --> call_lock()     : locks its slots, if there are several members (locks.h)
+ *          --> call_lock()     : locks its slots, if there are several servers (locks.h)
  *          --> call_execute()  : checks arity, authentication and limits, runs, and replies
  *
  * - A server knows no socket, mbuf, clock or thread. Its owner calls server_set_time() once per
  *   turn, and collects its requests with server_take_wants().
  * - A prefetch is only a hint: call_execute() looks the key up again.
- * - Rule "Members of a group". The servers of a node are the members of a group, and share one
- *   keyspace. A call runs on the member that has its session. Between server_begin_barrier() and
- *   server_end_barrier() it may touch all members and all keys, because the other lcores have
+ * - Rule "Servers of a group". The servers of a node, one for each data lcore, share one
+ *   keyspace. A call runs on the server that has its session. Between server_begin_barrier() and
+ *   server_end_barrier() it may touch all servers and all keys, because the other lcores have
  *   stopped (app/sys/threads/ipc/barrier.h).
  */
 #pragma once
@@ -24,9 +24,11 @@
 #include "app/db/exec/clients/session.h"
 #include "app/db/exec/hooks.h"
 #include "app/db/exec/newer_kind.h"
+#include "app/db/exec/node_role.h"
 #include "app/db/exec/parts.h"
 #include "app/db/exec/pubsub/pubsub.h"
 #include "app/db/exec/stats/log_kind.h"
+#include "app/db/exec/stops.h"
 #include "app/db/exec/table/command_set.h"
 #include "app/db/exec/turn.h"
 #include "app/db/store/budget.h"
@@ -41,18 +43,18 @@
 struct call_keys;
 
 /* These say where and when a call runs. */
-enum call_route {
+enum call_route : uint8_t {
 	ROUTE_HERE,     /* at once, under the locks of its slots */
 	ROUTE_BLOCKING, /* BLPOP: answered now or when a key is ready */
 	ROUTE_MIGRATE,  /* MIGRATE: answered when the target has answered */
-	ROUTE_BARRIER,  /* while all members stand still */
-	ROUTE_GATHER,   /* on each member in turn: gather.h */
+	ROUTE_BARRIER,  /* while all servers stand still */
+	ROUTE_GATHER,   /* on each server in turn: gather.h */
 	ROUTE_WAIT,     /* when replicas have acknowledged enough */
 	ROUTE_REWRITE,  /* CONFIG REWRITE, ACL SAVE: on the control lcore, which has a helper */
 	ROUTE_CONTROL,  /* CLUSTER: on the control lcore, which has the view */
 };
 
-/* These flags say which locks a call needs (locks.h). They are set only with several members. */
+/* These flags say which locks a call needs (locks.h). They are set only with several servers. */
 enum call_locks {
 	LOCKS_SLOT = 1,        /* that of key.slot */
 	LOCKS_MORE_KEYS = 2,   /* those of its other keys */
@@ -67,7 +69,7 @@ enum call_locks {
  */
 struct conditions {
 	uint32_t mode;    /* enum slot_mode */
-	uint32_t closed;  /* server_group.closed */
+	uint32_t stops;   /* stops_written() */
 	uint32_t word;    /* of slot, in the slot table */
 	uint16_t slot;    /* in cluster mode: that of the first key, or SLOT_COUNT */
 	uint16_t primary; /* on a replica in cluster mode: slot_table.primary */
@@ -80,12 +82,12 @@ struct call {
 	struct session *session;
 	const struct span *argv;
 	uint32_t argc;
-	uint8_t route; /* enum call_route */
+	enum call_route route;
 	uint8_t locks; /* enum call_locks */
 	bool admitted; /* its command is known, its arity right, and its session may use it */
 	bool queues;   /* it is put into the session's transaction, not run */
 	uint8_t script_flags; /* enum script_flag, if it runs a script */
-	uint8_t passed;       /* the GROUP_NO_SYNC flags that call_awaits_sync() saw clear */
+	uint32_t passed;      /* the bits of STOP_NO_SYNC that call_awaits_sync() saw clear */
 	bool refused_as_busy; /* set by server_reply_busy() */
 	bool refused;         /* set by call_execute(): it has not run */
 	bool grouped;         /* it runs in a group that call_end_group() ends */
@@ -107,9 +109,6 @@ call_is_inside(const struct call *call)
 	return (call->session->flags & (SESSION_MULTI | SESSION_SCRIPT)) != 0;
 }
 
-/* These say which commands wait, during a manual failover, a shutdown or CLIENT PAUSE. */
-enum pause_level { PAUSE_NONE, PAUSE_WRITES, PAUSE_ALL };
-
 struct held_slots;
 struct reply_cache;
 struct registry;
@@ -119,7 +118,8 @@ struct tracking;
 
 struct sync_waits {                                       /* sync_wait.h */
 	_Atomic uint64_t writes_since_us, reads_since_us; /* 0: no call has waited */
-	_Atomic uint64_t busy_us; /* no timeout begins while a long script or transaction runs */
+	_Atomic uint64_t busy_us;                         /* rule "Busy shard" */
+	_Atomic uint64_t heard_us;                        /* rule "Silence" */
 };
 
 struct server_group {
@@ -138,23 +138,22 @@ struct server_group {
 	/* This is our primary's session while its stream arrives, else NULL. Data lcore 1 writes
 	 * it, and others read it inside a barrier. */
 	struct session *primary;
-	struct server *actor;     /* inside a barrier: the member that acts; else NULL */
+	struct server *actor;     /* inside a barrier: the server that acts; else NULL */
 	_Atomic bool save_failed; /* the last save failed: stop-writes-on-bgsave-error */
-	/* Clients are refused unless this is 0. It has GROUP_LOADING while a file is loaded, and
-	 * GROUP_BUSY is added for each script that has exceeded busy-reply-threshold.
-	 * GROUP_AOF_FAILED and GROUP_UNDECIDED refuse only writes. */
-	_Atomic uint32_t closed;
-	_Atomic int aof_errno;      /* with GROUP_AOF_FAILED: why the file cannot be written */
-	_Atomic bool loads_async;   /* a snapshot arrives in memory while old keys are served */
-	_Atomic bool shutting_down; /* the node is shutting down, so writes wait */
-	_Atomic bool hands_over;    /* with shutting_down: a replica is to take over our slots */
-	_Atomic bool from_redis;    /* the keys came from Redis: rdb-field-ttl-format auto */
-	struct server *members[SERVER_GROUP_MAX];
+	_Atomic uint64_t stops;   /* stops.h; the upper half counts the scripts of STOP_BUSY */
+	/* STOP_FAILOVER ends then. The control lcore or FAILOVER sets it, and data lcore 1 clears
+	 * it when the pause ends early. */
+	_Atomic uint64_t failover_until_us;
+	_Atomic int aof_errno;   /* with STOP_AOF_FAILED: why the file cannot be written */
+	_Atomic bool from_redis; /* the keys came from Redis: rdb-field-ttl-format auto */
+	/* As a replica, the node has changed keys itself since its last full sync. */
+	_Atomic bool has_own_changes;
+	struct server *servers[SERVER_GROUP_MAX];
 	struct acl_users users;                  /* users.h */
 	struct node_logins logins;               /* those users, for the control lcore */
 	struct acl_user *importing_node;         /* who has given Redis 8's secret; not in users */
 	_Atomic uint64_t acl_entries;            /* the id of the next entry of ACL LOG */
-	struct budget budget;                    /* the memory that the members use */
+	struct budget budget;                    /* the memory that the servers use */
 	_Atomic uint64_t log_entries[LOG_KINDS]; /* the id of the next entry of COMMANDLOG */
 	_Atomic(struct script_cache *) scripts;  /* NULL: there was none yet */
 	struct registry *functions;              /* NULL: none yet; changed inside a barrier */
@@ -162,7 +161,7 @@ struct server_group {
 	bool scripts_may_all;
 	_Atomic uint32_t transfers;       /* MIGRATE commands under way, and GROUP_HOLDS_SLOTS */
 	_Atomic uint32_t transfers_ended; /* counts those that have ended, and wraps */
-	_Atomic uint32_t paused_members;  /* a bit for each that has calls which a pause stopped */
+	_Atomic uint32_t paused_servers;  /* a bit for each that has calls which a pause stopped */
 	struct held_slots *held_slots;    /* held_slots.h; NULL: none */
 	struct sync_waits sync_waits;
 	_Atomic bool lacks_only_sync_set; /* writes stop because no replica has joined it yet */
@@ -179,36 +178,16 @@ group_is_replica_set(const struct server_group *group)
 	return group->slots != NULL && !group->sharded;
 }
 
-/* Returns whether a MIGRATE command is under way on any member. */
+/* Returns whether a MIGRATE command is under way on any server. */
 static inline bool
 group_runs_migrate(const struct server_group *group)
 {
 	return (atomic_load(&group->transfers) & ~GROUP_HOLDS_SLOTS) != 0;
 }
 
-/* The GROUP_NO_SYNC flags are set while sync-replication stops writes, or reads. */
-enum {
-	GROUP_LOADING = 1,
-	GROUP_NO_SYNC_WRITES = 2,
-	GROUP_NO_SYNC_READS = 4,
-	GROUP_NO_SYNC = GROUP_NO_SYNC_WRITES | GROUP_NO_SYNC_READS,
-	GROUP_AOF_FAILED = 8,
-	GROUP_UNDECIDED = 16, /* a restarted primary does not know yet whether it was replaced */
-	GROUP_BUSY = 32,
-	GROUP_MUST_EXIT = 1 << 30, /* counts as a busy script that never ends */
-};
-
-/* Returns whether SHUTDOWN NOSAVE was accepted during a long script. The keys may then hold half of
- * a script's writes, so they must reach no client, replica or file any more. */
-static inline bool
-group_must_exit(const struct server_group *group)
-{
-	return (atomic_load(&group->closed) & GROUP_MUST_EXIT) != 0;
-}
-
-/* Returns the member whose own port (lcore-ports) is announced for the slot. */
+/* Returns the server whose own port (lcore-ports) is announced for the slot. */
 static inline unsigned
-member_of_port(const struct server_group *group, unsigned slot)
+server_of_port(const struct server_group *group, unsigned slot)
 {
 	return (slot >> LCORE_STRIPE_BITS) % group->count;
 }
@@ -217,7 +196,7 @@ enum server_want {
 	SERVER_WANT_SHUTDOWN = 1,       /* SHUTDOWN: the node drains and exits */
 	SERVER_WANT_CONFIG_CHANGED = 2, /* CONFIG SET: tell the other lcores */
 	SERVER_WANT_SWEEP = 8,          /* some session has SESSION_CLOSE_NOW */
-	SERVER_WANT_WAKE = 16,          /* other members have keys that expire sooner: wake them */
+	SERVER_WANT_WAKE = 16,          /* other servers have keys that expire sooner: wake them */
 };
 
 struct traffic {                          /* bytes of clients and replication, without headers */
@@ -267,13 +246,14 @@ struct server_options {
 	uint8_t hash_secret[16];
 	uint64_t unix_ms, now_us;
 	const char *version;
-	/* The server becomes group->members[member]. The group must outlive it; NULL: no group.
-	 * Members are created and destroyed in the order of their numbers. */
+	/* The server becomes group->servers[number]. The group must outlive it; NULL: no group.
+	 * Servers are created and destroyed in the order of their numbers. */
 	struct server_group *group;
-	unsigned member;
+	unsigned number;
 };
 
-struct server *server_create(const struct server_options *options); /* NULL: no memory */
+/* Returns NULL without memory. */
+[[nodiscard]] struct server *server_create(const struct server_options *options);
 void server_destroy(struct server *server);
 
 /* Sets the wall clock (for expiry) and the monotonic clock. Call it once per loop turn. */
@@ -292,12 +272,7 @@ void call_identify_alone(struct server *server, struct call *call);
 bool call_stands_alone(const struct call *call);
 /* Returns whether an identified call may block, and so needs a blocked_client. */
 bool call_may_wait(const struct call *call);
-/* Returns whether the node shuts down with FAILOVER, and has become a replica. Writes then need no
- * pause, because they are redirected. */
-bool group_has_handed_over(const struct server_group *group);
-/* Returns the level of the pause that CLIENT PAUSE or a shutdown has put in force. */
-enum pause_level server_pause_level(const struct server *server);
-/* Returns whether an identified call has to wait during such a pause. Calls that will be refused do
+/* Returns whether an identified call has to wait during a pause. Calls that will be refused do
  * not wait, nor do those of replicas and of our primary. */
 bool call_is_paused(const struct call *call, enum pause_level level);
 /* Returns whether an identified call writes a key that MIGRATE is moving, and so has to wait. It
@@ -317,8 +292,8 @@ void server_reply_busy(struct server *server, const struct call *call, struct re
 void call_execute(struct server *server, struct call *call, struct resp_writer *w);
 /* Ends a group of calls. The last one's session, arguments and struct must still be valid. */
 void call_end_group(struct server *server);
-/* These enclose the time for which the other members stand still for this one (rule
- * "Members of a group"). */
+/* These enclose the time for which the other servers stand still for this one (rule
+ * "Servers of a group"). */
 void server_begin_barrier(struct server *server);
 void server_end_barrier(struct server *server);
 /* These say whether the server has housekeeping that needs a barrier, and do it inside one. */

@@ -17,7 +17,7 @@
 #include "app/db/exec/pubsub/notify.h"
 #include "app/db/exec/pubsub/pubsub.h"
 #include "app/db/exec/server.h"
-#include "app/db/exec/stats/member.h"
+#include "app/db/exec/stats/server_stats.h"
 #include "app/db/exec/stats/timing.h"
 #include "app/db/exec/table/command_keys.h"
 #include "app/db/exec/table/command_row.h"
@@ -38,10 +38,10 @@ struct server_identity {
 
 struct client_pause { /* CLIENT PAUSE */
 	uint64_t until_us;
-	enum pause_level level;
+	uint32_t stops;
 };
 
-/* This is the state of one member (server.h). */
+/* This is the state of one server (server.h). */
 /* What the round of active expiry that is under way has done. It may take several turns. */
 struct expiry_round {
 	uint64_t ticks, work, changes, expired, not_yet; /* as in struct keyspace_counters */
@@ -54,7 +54,7 @@ struct server {
 	struct allocator *watch_allocator;  /* server_options.watches */
 	struct keyspace *keys;              /* our view of the node's keys */
 	struct server_group *group;
-	unsigned member; /* our index in group->members */
+	unsigned number; /* our index in group->servers */
 	uint64_t unix_ms, now_us;
 	/* This equals unix_ms, but stays valid while our primary's commands run. For those unix_ms
 	 * is 0, so that no key expires. */
@@ -65,12 +65,13 @@ struct server {
 	struct server_counters counters;
 	struct server_hooks hooks;
 	uint32_t wants;     /* enum server_want */
-	bool writes_paused; /* writes are paused: nothing expires, and nothing is evicted */
+	uint32_t own_stops; /* stops_set_own() */
+	uint32_t delayed;   /* enum node_action, as of the last stops_settle() */
 	struct client_pause pause;
 
 	/* The call that runs (execute.c). */
 	uint8_t observers;         /* enum observer */
-	bool acting;               /* the other members stand still for this one */
+	bool acting;               /* the other servers stand still for this one */
 	bool stopped_others;       /* the running call has used server_stop_others() */
 	bool in_script;            /* a script runs, and its changes must not be seen yet */
 	bool scripts_overfull;     /* we have filled the script cache beyond its limit */
@@ -90,7 +91,7 @@ struct server {
 	struct command_set commands;
 	struct command_index *index;
 	struct locks locks;
-	struct memory_member memory;
+	struct server_memory memory;
 	struct feed feed;
 	struct notices notices;
 	struct timing timing;
@@ -99,11 +100,11 @@ struct server {
 	struct watches watches;
 	struct sessions sessions;
 	struct blocked_clients blocked_clients;
-	struct tracking_member tracking;
+	struct server_tracking tracking;
 	struct collection *own_times; /* own_times.h; NULL: none */
 	struct slot_copy *slot_copy;  /* redirect_copy_slots(); NULL: none yet */
 	struct scripting *scripting;  /* app/db/cmd/scripts */
-	struct stats_member stats;
+	struct server_stats stats;
 	struct client_memory client_memory;
 	struct evict_pool victims;
 	struct refusal_counters refusals;
@@ -111,7 +112,7 @@ struct server {
 	uint16_t rdb_versions_logged[2]; /* rdb_version.h, by enum rdb_dialect */
 	struct server_identity identity;
 	struct server_group alone; /* the group of a server that was given none */
-	struct pubsub_member pubsub;
+	struct server_pubsub pubsub;
 };
 
 /* Builds the hash table for command_lookup(). Returns false without memory. */
@@ -139,14 +140,14 @@ command_replies_by_push(const struct command *c)
 }
 
 /*
- * Stops the other members in the middle of a command that turns out to need a barrier. The rest of
+ * Stops the other servers in the middle of a command that turns out to need a barrier. The rest of
  * the call runs as if inside a barrier.
  */
 void server_stop_others(struct server *server);
 /* Makes server_tick() due shortly, because a slot that it needs was busy. */
 void server_retry_soon(struct server *server);
-/* Recomputes the settings that are derived from directives. */
-void server_config_changed(struct server *server);
+/* Follows a new configuration. steps has bits of enum config_step. */
+void server_config_changed(struct server *server, unsigned steps);
 /* Brings counters.traffic up to date. Call it on the server's lcore or inside a barrier. */
 void server_count_traffic(struct server *server);
 /* Returns the current time, not that of the turn's start, because a script may poll it. */

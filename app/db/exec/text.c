@@ -56,6 +56,19 @@ text_add(struct text *t, const char *format, ...)
 		t->len += (size_t)n;
 }
 
+void
+text_quote(struct span key, char *at, size_t size)
+{
+	size_t len = 0, i = 0;
+	at[len++] = '"';
+	for (; key.at != NULL && i < key.len && len + sizeof("\\xff\"...") <= size; i++) {
+		uint8_t c = key.at[i];
+		bool is_plain = c >= ' ' && c <= '~' && strchr("\"\\,=", c) == NULL;
+		len += (size_t)snprintf(at + len, size - len, is_plain ? "%c" : "\\x%02x", c);
+	}
+	snprintf(at + len, size - len, "\"%s", i < key.len ? "..." : "");
+}
+
 static bool
 copy_word(struct span word, char text[FLOAT_TEXT_MAX])
 {
@@ -104,7 +117,19 @@ bool
 double_parse_weight(struct span word, double *value)
 {
 	errno = 0;
-	return double_parse_edge(word, value) && errno != ERANGE;
+	return double_parse_edge(word, value) &&
+	       (errno != ERANGE || fpclassify(*value) == FP_SUBNORMAL);
+}
+
+bool
+double_is_portable(struct span word)
+{
+	if (word.len == 0 || isspace(word.at[0]))
+		return false;
+	for (size_t i = 0; i < word.len; i++)
+		if (word.at[i] == '\0' || word.at[i] == 'x' || word.at[i] == 'X')
+			return false;
+	return true;
 }
 
 bool

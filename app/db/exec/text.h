@@ -27,6 +27,10 @@ void text_close(struct text *t);
  * them. */
 void __attribute__((format(printf, 2, 3))) text_add(struct text *t, const char *format, ...);
 
+/* Quotes a key as redis-cli reads it, as a C string. Dots follow one that is cut short. Commas and
+ * equals signs are escaped too, because clients split a field of INFO there. */
+void text_quote(struct span key, char *at, size_t size);
+
 /* This is the size of the longest long double without an exponent, including its zero. */
 #define FLOAT_TEXT_MAX ((size_t)5 * 1024)
 
@@ -39,8 +43,11 @@ bool double_parse(struct span word, double *value);
  * word as 0 and an overflow as infinity, and stops at a zero byte.
  */
 bool double_parse_edge(struct span word, double *value);
-/* Parses a weight of SORT: as double_parse_edge(), but overflow and underflow are refused. */
+/* Parses a weight of SORT: as double_parse_edge(), but refuses overflow and underflow to 0. */
 bool double_parse_weight(struct span word, double *value);
+/* Returns false for the forms of a number that some stock servers refuse: an empty word, a leading
+ * space, hexadecimal digits, and a zero byte. Replicas must not get them. */
+bool double_is_portable(struct span word);
 /* Formats without exponent or trailing zeros, and not as a C string. Returns the length; 0 if it
  * does not fit. */
 size_t float_format(long double value, char *at, size_t size);

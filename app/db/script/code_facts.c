@@ -1,5 +1,7 @@
 /* app/db/script/code_facts.c - what the code of a script cannot do, seen once when it is
  * compiled. */
+#include <stdcountof.h>
+
 #include "app/db/script/bytecode.h"
 #include "app/db/script/interpreter_internal.h"
 
@@ -9,18 +11,16 @@ struct code {
 };
 
 static int
-count_bytes(lua_State *L, const void *piece, size_t size, void *code)
+count_bytes(lua_State *, const void *, size_t size, void *code)
 {
-	(void)L, (void)piece;
 	((struct code *)code)->len += size;
 	return 0;
 }
 
 static int
-copy_bytes(lua_State *L, const void *piece, size_t size, void *code)
+copy_bytes(lua_State *, const void *piece, size_t size, void *code)
 {
 	struct code *c = code;
-	(void)L;
 	memcpy(c->at + c->len, piece, size);
 	c->len += size;
 	return 0;
@@ -59,7 +59,7 @@ facts_of_name(struct span name)
 	static const char *const names[] = {"table", "rawset",     "setmetatable",
 					    "load",  "loadstring", "__redis__err__handler",
 					    "_G"};
-	for (size_t i = 0; i < sizeof(names) / sizeof(names[0]); i++)
+	for (size_t i = 0; i < countof(names); i++)
 		if (span_equal(name, span_of(names[i])))
 			return CODE_SETS_ITEMS;
 	return 0;

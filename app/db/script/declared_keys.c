@@ -7,6 +7,8 @@
  */
 #include "app/db/script/declared_keys.h"
 
+#include <stdcountof.h>
+
 #include "app/db/script/bytecode.h"
 
 enum value {
@@ -123,10 +125,10 @@ global_value(struct proof *p, struct span name)
 	static const char *const harmless[] = {
 		"ARGV",  "assert", "bit",    "cjson",  "cmsgpack", "error",    "math",     "next",
 		"pcall", "select", "string", "struct", "table",    "tonumber", "tostring", "type"};
-	for (size_t i = 0; i < sizeof(known) / sizeof(known[0]); i++)
+	for (size_t i = 0; i < countof(known); i++)
 		if (span_equal(name, span_of(known[i].name)))
 			return (uint16_t)known[i].value;
-	for (size_t i = 0; i < sizeof(harmless) / sizeof(harmless[0]); i++)
+	for (size_t i = 0; i < countof(harmless); i++)
 		if (span_equal(name, span_of(harmless[i])))
 			return VALUE_OTHER;
 	p->refuted = true;

@@ -217,9 +217,15 @@ step_protected(lua_State *L)
 }
 
 bool
+interpreter_has_garbage(const struct interpreter *in)
+{
+	return in->cycles_left > 0 || in->used >= in->live / 100 * PAUSE_SHORT + GARBAGE_MAX;
+}
+
+bool
 interpreter_collect_some(struct interpreter *in)
 {
-	if (in->cycles_left == 0 && in->used < in->live / 100 * PAUSE_SHORT + GARBAGE_MAX)
+	if (!interpreter_has_garbage(in))
 		return false;
 	if (in->cycles_left == 0)
 		in->cycles_left = COLLECT_CYCLES;
@@ -235,9 +241,8 @@ interpreter_collect_some(struct interpreter *in)
 /* ---- creating and destroying ---- */
 
 static int
-panic(lua_State *L)
+panic(lua_State *)
 {
-	(void)L;
 	assert_failed(__FILE__, __LINE__, __func__, "an error of Lua that nothing catches");
 	return 0;
 }
@@ -317,6 +322,13 @@ interpreter_destroy(struct interpreter *in)
 	in->allocator->release(in->allocator, in, sizeof(*in));
 }
 
+void
+interpreter_hand_over(struct interpreter *in, struct allocator *allocator, void *owner)
+{
+	in->allocator = allocator;
+	in->host.owner = owner;
+}
+
 size_t
 interpreter_memory(const struct interpreter *in)
 {
@@ -367,15 +379,14 @@ interpreter_locate_error(lua_State *L)
 /* This hook runs every INTERPRETER_STEP instructions; once the script has to end also on each line,
  * so that it does not survive by catching the error. */
 static void
-on_count(lua_State *L, lua_Debug *event)
+on_count(lua_State *L, lua_Debug *)
 {
 	struct interpreter *in = interpreter_of(L);
-	(void)event;
 	lua_gc(L, LUA_GCSETPAUSE, PAUSE_LONG);
 	if (in->used >= in->collect_at)
 		collect(in, L);
 	if (in->verdict == SCRIPT_GOES_ON)
-		in->verdict = (uint8_t)in->host.poll(in->host.owner);
+		in->verdict = in->host.poll(in->host.owner);
 	if (in->verdict == SCRIPT_GOES_ON)
 		return;
 	lua_sethook(L, on_count, LUA_MASKLINE, 0);
@@ -494,7 +505,7 @@ push_library(lua_State *L, struct run *r)
 	bool loaded = run_loader(L, in) == 0;
 	if (!loaded) {
 		if (lua_istable(L, -1))
-			lua_getfield(L, -1, "err");
+			push_raw_field(L, -1, "err");
 		resp_errorf(r->w, "ERR Error registering functions: %s",
 			    lua_isstring(L, -1) ? lua_tostring(L, -1) : "unknown error");
 	} else {

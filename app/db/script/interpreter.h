@@ -1,5 +1,5 @@
 /* app/db/script/interpreter.h - one Lua 5.1 that runs scripts, or functions of libraries, for one
- * lcore.
+ * lcore at a time.
  *
  *     text    --interpreter_compile()--> kept by its number
  *     library --interpreter_load()-----> runs once, and registers its functions; also kept
@@ -26,7 +26,7 @@
 
 #define SCRIPT_KILLED_BY(command) "Script killed by user with " command " KILL..."
 
-enum script_verdict {
+enum script_verdict : uint8_t {
 	SCRIPT_GOES_ON,
 	SCRIPT_KILLED, /* the script ends with an error, whatever it catches */
 };
@@ -37,7 +37,7 @@ enum script_log_level { SCRIPT_DEBUG, SCRIPT_VERBOSE, SCRIPT_NOTICE, SCRIPT_WARN
 enum script_target { SCRIPT_TO_FILE = 1, SCRIPT_TO_REPLICAS = 2 };
 
 /* These say which keys a script uses, as far as that is known. */
-enum script_reach {
+enum script_reach : uint8_t {
 	SCRIPT_REACH_UNKNOWN,  /* any key */
 	SCRIPT_REACH_DECLARED, /* only its declared ones, by proof: declared_keys.h */
 };
@@ -87,11 +87,16 @@ struct interpreter;
 struct library; /* app/db/script/library.h */
 
 /* Returns a new interpreter, or NULL without memory. The allocator must outlive it. */
-struct interpreter *interpreter_create(const struct interpreter_options *options);
+[[nodiscard]] struct interpreter *interpreter_create(const struct interpreter_options *options);
 void interpreter_destroy(struct interpreter *in);
+/* Lets another lcore use it, with this owner of the host. The allocator must share its memory with
+ * the previous one. */
+void interpreter_hand_over(struct interpreter *in, struct allocator *allocator, void *owner);
 /* Returns the bytes that count towards memory_max. */
 size_t interpreter_memory(const struct interpreter *in);
-/* Does a step of collection between two runs, if much garbage waits. Returns false if none does. */
+/* Returns whether much garbage waits. */
+bool interpreter_has_garbage(const struct interpreter *in);
+/* Does a step of collection between two runs if so, and else returns false. */
 bool interpreter_collect_some(struct interpreter *in);
 
 struct script_source {

@@ -50,7 +50,7 @@ struct interpreter {
 	bool used_alias; /* the loading library has called the table redis "server" */
 	bool for_functions;
 	uint8_t protocol; /* the RESP version in which the script gets replies */
-	uint8_t verdict;  /* enum script_verdict */
+	enum script_verdict verdict;
 };
 
 /* Returns the interpreter that L, or the coroutine L, belongs to. */
@@ -60,6 +60,15 @@ interpreter_of(lua_State *L)
 	void *in;
 	lua_getallocf(L, &in);
 	return in;
+}
+
+/* Pushes a field of the table at a negative index. Once a script has ended, its tables are read in
+ * this way, because a metamethod could fail, call commands or run without end. */
+static inline void
+push_raw_field(lua_State *L, int index, const char *name)
+{
+	lua_pushstring(L, name);
+	lua_rawget(L, index - 1);
 }
 
 /* This is the error handler for lua_pcall(). It returns a table with err, source and line. */

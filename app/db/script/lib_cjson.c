@@ -7,6 +7,7 @@
 #include <limits.h>
 #include <lua5.1/lauxlib.h>
 #include <math.h>
+#include <stdcountof.h>
 #include <stdint.h>
 #include <stdio.h>
 #include <stdlib.h>
@@ -16,6 +17,7 @@
 #include "app/db/script/lua_bytes.h"
 #include "proto/base/bytes.h"
 #include "proto/base/decimal.h"
+#include "proto/base/hex.h"
 
 #define SHORT_TEXT_MAX 4096u
 #define SHORT_KEY_MAX  12u
@@ -401,11 +403,10 @@ take_hex(const char *at)
 {
 	int32_t value = 0;
 	for (int i = 0; i < 4; i++) {
-		static const char digits[] = "0123456789abcdef";
-		const char *digit = at[i] != '\0' ? strchr(digits, at[i] | 0x20) : NULL;
-		if (digit == NULL || (at[i] < '0'))
+		int digit = hex_digit((uint8_t)at[i]);
+		if (digit < 0)
 			return -1;
-		value = value << 4 | (int32_t)(digit - digits);
+		value = value << 4 | digit;
 	}
 	return value;
 }
@@ -685,7 +686,7 @@ script_open_cjson(lua_State *L)
 	lua_newtable(L);
 	struct settings *settings = lua_newuserdata(L, sizeof(*settings));
 	*settings = defaults;
-	for (size_t i = 0; i < sizeof(functions) / sizeof(functions[0]); i++) {
+	for (size_t i = 0; i < countof(functions); i++) {
 		lua_pushvalue(L, -1);
 		lua_pushcclosure(L, functions[i].func, 1);
 		lua_setfield(L, -3, functions[i].name);

@@ -24,8 +24,8 @@ struct function {
 	struct library *library;
 	const char *description; /* NULL: none */
 	size_t size;
-	uint8_t flags;         /* enum script_flag */
-	_Atomic uint8_t reach; /* enum script_reach */
+	uint8_t flags; /* enum script_flag */
+	_Atomic enum script_reach reach;
 	char name[];
 };
 
@@ -66,8 +66,8 @@ enum registry_policy {
 
 /* Creates a library without functions, with a copy of text. number must never be used for another.
  * If the first line is wrong or there is no memory, it replies with the error and returns NULL. */
-struct library *library_create(struct allocator *allocator, struct span text, uint32_t number,
-			       struct resp_writer *w);
+[[nodiscard]] struct library *library_create(struct allocator *allocator, struct span text,
+					     uint32_t number, struct resp_writer *w);
 /* Frees a library that is in no registry, and its functions. */
 void library_free(struct library *library);
 /* Adds a function to the library, and copies the texts. Returns NULL, or a static string that says

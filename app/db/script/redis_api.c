@@ -3,6 +3,7 @@
 #include <limits.h>
 #include <lua5.1/lauxlib.h>
 #include <math.h>
+#include <stdcountof.h>
 #include <stdlib.h>
 #include <string.h>
 
@@ -272,9 +273,8 @@ redis_breakpoint(lua_State *L)
 }
 
 static int
-redis_debug(lua_State *L)
+redis_debug(lua_State *)
 {
-	(void)L;
 	return 0;
 }
 
@@ -334,13 +334,13 @@ redis_api_open(lua_State *L, const char *version, enum api_user user)
 		{"REPL_ALL", SCRIPT_TO_FILE | SCRIPT_TO_REPLICAS},
 	};
 	lua_newtable(L);
-	for (size_t i = 0; i < sizeof(functions) / sizeof(functions[0]); i++) {
+	for (size_t i = 0; i < countof(functions); i++) {
 		if ((functions[i].users & user) == 0)
 			continue;
 		lua_pushcfunction(L, functions[i].run);
 		lua_setfield(L, -2, functions[i].name);
 	}
-	for (size_t i = 0; i < sizeof(numbers) / sizeof(numbers[0]); i++) {
+	for (size_t i = 0; i < countof(numbers); i++) {
 		if (user == API_LOADER && strncmp(numbers[i].name, "LOG", 3) != 0)
 			continue;
 		lua_pushinteger(L, numbers[i].value);

@@ -2,6 +2,7 @@
  * library loads. */
 #include <ctype.h>
 #include <lua5.1/lauxlib.h>
+#include <stdcountof.h>
 #include <string.h>
 
 #include "app/db/script/declared_keys.h"
@@ -121,14 +122,13 @@ take_named(lua_State *L, struct registered *r)
 	lua_pushnil(L);
 	while (lua_next(L, 1)) { /* unknown ones first: they are told whatever else is wrong */
 		bool known = false;
-		for (size_t i = 0;
-		     i < sizeof(fields) / sizeof(fields[0]) && lua_type(L, -2) == LUA_TSTRING; i++)
+		for (size_t i = 0; i < countof(fields) && lua_type(L, -2) == LUA_TSTRING; i++)
 			known |= strcmp(lua_tostring(L, -2), fields[i]) == 0;
 		if (!known)
 			refuse(L, "unknown argument given to %s");
 		lua_pop(L, 1);
 	}
-	for (size_t i = 0; i < sizeof(fields) / sizeof(fields[0]); i++) {
+	for (size_t i = 0; i < countof(fields); i++) {
 		lua_getfield(L, 1, fields[i]);
 		if (lua_isnil(L, -1))
 			lua_pop(L, 1);

@@ -209,8 +209,7 @@ static void write_top(struct target *t);
 static bool
 has_field(lua_State *L, const char *name, int type)
 {
-	lua_pushstring(L, name);
-	lua_rawget(L, -2);
+	push_raw_field(L, -1, name);
 	if (lua_type(L, -1) == type)
 		return true;
 	lua_pop(L, 1);
@@ -498,9 +497,9 @@ write_failure(lua_State *L, struct resp_writer *w, const char *name, bool *count
 		return;
 	}
 	*counted = was_counted(L);
-	lua_getfield(L, -1, "err");
-	lua_getfield(L, -2, "source");
-	lua_getfield(L, -3, "line");
+	push_raw_field(L, -1, "err");
+	push_raw_field(L, -2, "source");
+	push_raw_field(L, -3, "line");
 	const char *text = lua_isstring(L, -3) ? lua_tostring(L, -3) : "ERR unknown error";
 	if (lua_isstring(L, -2) && lua_isstring(L, -1))
 		lua_pushfstring(L, "%s script: %s, on %s:%s.", text, name, lua_tostring(L, -2),

@@ -9,6 +9,7 @@
 #include <limits.h>
 #include <lua5.1/lauxlib.h>
 #include <lua5.1/lualib.h>
+#include <stdcountof.h>
 #include <string.h>
 
 #include "app/db/script/interpreter_internal.h"
@@ -409,7 +410,7 @@ replace_base(lua_State *L)
 	lua_getglobal(L, "next");
 	lua_pushcclosure(L, base_pairs, 1);
 	lua_setglobal(L, "pairs");
-	for (size_t i = 0; i < sizeof(taken) / sizeof(taken[0]); i++) {
+	for (size_t i = 0; i < countof(taken); i++) {
 		lua_pushnil(L);
 		lua_setglobal(L, taken[i]);
 	}
@@ -476,7 +477,7 @@ lock_libraries(lua_State *L)
 {
 	static const char *const names[] = {"string", "table",    "math",   "coroutine", "cjson",
 					    "bit",    "cmsgpack", "struct", "os",        "redis"};
-	for (size_t i = 0; i < sizeof(names) / sizeof(names[0]); i++) {
+	for (size_t i = 0; i < countof(names); i++) {
 		lua_getglobal(L, names[i]);
 		lock_table(L);
 		lua_setglobal(L, names[i]);

@@ -2,7 +2,7 @@
  * compare-and-swap, and readers need no lock. */
 #include "app/db/script/script_cache.h"
 
-#include <ctype.h>
+#include <stdcountof.h>
 #include <string.h>
 
 #include "app/db/script/first_line.h"
@@ -15,12 +15,12 @@
 static const char *const flag_names[] = {/* by bit */
 					 "no-writes", "allow-oom", "allow-stale", "no-cluster",
 					 "allow-cross-slot-keys"};
-static_assert(SCRIPT_UNFLAGGED == 1 << sizeof(flag_names) / sizeof(flag_names[0]), "one each");
+static_assert(SCRIPT_UNFLAGGED == 1 << countof(flag_names), "one each");
 
 unsigned
 script_flag_by_name(const char *name, size_t len)
 {
-	for (unsigned i = 0; i < sizeof(flag_names) / sizeof(flag_names[0]); i++)
+	for (unsigned i = 0; i < countof(flag_names); i++)
 		if (strlen(flag_names[i]) == len && memcmp(flag_names[i], name, len) == 0)
 			return 1u << i;
 	return 0;

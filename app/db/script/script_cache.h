@@ -34,7 +34,7 @@ struct script {
 	uint8_t digest[SHA1_SIZE];
 	char name[SCRIPT_NAME_SIZE + 1]; /* the digest in lower case */
 	uint8_t flags;                   /* enum script_flag */
-	_Atomic uint8_t reach;           /* enum script_reach */
+	_Atomic enum script_reach reach;
 	_Atomic bool pinned;
 	_Atomic uint64_t used; /* greater if it was used later */
 	struct script_source source;
@@ -67,9 +67,9 @@ bool script_digest_parse(struct span name, uint8_t digest[SHA1_SIZE]);
 struct script *script_cache_find(struct script_cache *cache, const uint8_t digest[SHA1_SIZE]);
 /* Creates a script with a copy of text, without adding it to the cache. If its first line is wrong
  * or there is no memory, it replies with the error and returns NULL. */
-struct script *script_create(struct script_cache *cache, struct allocator *allocator,
-			     struct span text, const uint8_t digest[SHA1_SIZE],
-			     struct resp_writer *w);
+[[nodiscard]] struct script *script_create(struct script_cache *cache, struct allocator *allocator,
+					   struct span text, const uint8_t digest[SHA1_SIZE],
+					   struct resp_writer *w);
 /* Frees a script that is not in the cache. */
 void script_free(struct script *script);
 /* Adds the script and returns it. If another lcore has added the same text first, it frees script

@@ -473,7 +473,7 @@ name_of(struct span text)
 					    [NAME_TO_NUMBER] = "tonumber"};
 	for (unsigned i = 0; i < GLOBALS; i++)
 		if (span_equal(text, span_of(names[i])))
-			return i;
+			return (enum item_name)i;
 	bool calls = span_equal(text, SPAN("call")) || span_equal(text, SPAN("pcall"));
 	return calls ? NAME_CALL : NAME_OTHER;
 }
@@ -496,7 +496,7 @@ read_constant(const uint8_t **at, struct short_script *s, size_t *used, struct i
 			return false;
 		memcpy(&s->texts[*used], text.at, text.len);
 		set_text(out, (struct span){&s->texts[*used], text.len});
-		out->name = (uint8_t)name_of(text);
+		out->name = name_of(text);
 		*used += text.len;
 	}
 	return true;
@@ -562,7 +562,10 @@ write_item(const struct item *item, struct resp_writer *w)
 	case ITEM_REDIS: /* a table without numbered items */
 		resp_array(w, 0);
 		break;
-	default:
+	case ITEM_NIL:
+	case ITEM_FALSE:
+	case ITEM_CALL:
+	case ITEM_TO_NUMBER:
 		resp_null(w);
 	}
 }

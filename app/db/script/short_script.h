@@ -29,7 +29,7 @@
 #define SHORT_ITEMS     32u   /* items of all its lists */
 
 /* These are the types of values. A condition takes the first two for false. */
-enum item_kind {
+enum item_kind : uint8_t {
 	ITEM_NIL,
 	ITEM_FALSE,
 	ITEM_TRUE,
@@ -44,12 +44,20 @@ enum item_kind {
 };
 
 /* These say what a text means as the name of a global, or of an entry of the table redis. */
-enum item_name { NAME_KEYS, NAME_ARGV, NAME_REDIS, NAME_TO_NUMBER, GLOBALS, NAME_CALL, NAME_OTHER };
+enum item_name : uint8_t {
+	NAME_KEYS,
+	NAME_ARGV,
+	NAME_REDIS,
+	NAME_TO_NUMBER,
+	GLOBALS,
+	NAME_CALL,
+	NAME_OTHER
+};
 
 struct item {
-	uint8_t kind;   /* enum item_kind */
-	uint8_t name;   /* enum item_name; of texts */
-	uint32_t count; /* of list or words */
+	enum item_kind kind;
+	enum item_name name; /* of texts */
+	uint32_t count;      /* of list or words */
 	union {
 		double number;
 		struct span text;

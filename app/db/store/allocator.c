@@ -10,9 +10,8 @@
 #define ASSERT_MAY_USE(a) DASSERT((a)->may_use == NULL || (a)->may_use(a))
 
 static size_t
-libc_usable(const struct allocator *a, size_t size)
+libc_usable(const struct allocator *, size_t size)
 {
-	(void)a;
 	return size;
 }
 
@@ -47,9 +46,8 @@ libc_release(struct allocator *a, void *at, size_t size)
 }
 
 static size_t
-libc_active(const struct allocator *a, bool refresh)
+libc_active(const struct allocator *, bool)
 {
-	(void)a, (void)refresh;
 	return 0;
 }
 

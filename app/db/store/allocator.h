@@ -14,6 +14,7 @@
 #pragma once
 #include <stdatomic.h>
 #include <stddef.h>
+#include <stdint.h>
 
 struct overdraft { /* a node has one; all figures are bytes */
 	size_t size;
@@ -24,7 +25,7 @@ struct overdraft { /* a node has one; all figures are bytes */
 
 /* How much of the overdraft a request may use. Outside writes, all buffers together get half. A
  * reserve beyond its size lets a node be saved and loaded after writes have taken all of it. */
-enum overdraw { OVERDRAW_HALF, OVERDRAW_ALL, OVERDRAW_NONE, OVERDRAW_RESERVE };
+enum overdraw : uint8_t { OVERDRAW_HALF, OVERDRAW_ALL, OVERDRAW_NONE, OVERDRAW_RESERVE };
 
 struct allocator {
 	void *(*alloc)(struct allocator *a, size_t size); /* NULL: limit or no memory */

@@ -5,12 +5,13 @@
 
 /* Returns a blob with one reference, whose bytes the caller fills, or NULL if there is no
  * memory. */
-struct blob *blob_create(struct allocator *a, size_t len);
-struct blob *blob_copy(struct allocator *a, const struct blob *blob); /* NULL: no memory */
+[[nodiscard]] struct blob *blob_create(struct allocator *a, size_t len);
+[[nodiscard]] struct blob *blob_copy(struct allocator *a,
+				     const struct blob *blob); /* NULL: no memory */
 /* Lengthens a blob that has one reference to len, and returns it; the caller fills the new bytes.
  * If it has to move it gets spare room, so that appending does not copy it each time. Without
  * memory it returns NULL, and the blob is unchanged. */
-struct blob *blob_grow(struct allocator *a, struct blob *blob, size_t len);
+[[nodiscard]] struct blob *blob_grow(struct allocator *a, struct blob *blob, size_t len);
 uint32_t blob_spare_room(size_t len);
 /*
  * Tries to free the spare room of a blob with one reference. Returns its address, which may have
@@ -41,7 +42,7 @@ blob_bytes(const struct blob *blob) /* of any blob */
 /* Returns whether a blob of this length takes less memory if it is detached. */
 bool blob_detaching_saves(const struct allocator *a, size_t len);
 /* Returns a copy of the bytes in the form that takes less memory, or NULL if there is none. */
-struct blob *blob_create_compact(struct allocator *a, struct span bytes);
+[[nodiscard]] struct blob *blob_create_compact(struct allocator *a, struct span bytes);
 /* Returns the memory of a blob with its spare room, as the allocator counts it. */
 size_t blob_memory(const struct allocator *a, const struct blob *blob);
 /* Offers a blob to allocator.move, and returns its address. The caller has all references. */

@@ -14,7 +14,7 @@ struct buffer { /* all zero: empty */
 /* Sets the size to at least size bytes, which must not be below len. The bytes may move. */
 bool buffer_resize(struct buffer *b, struct allocator *a, size_t size);
 /* Makes room for so many more bytes behind len. The bytes may move. */
-bool buffer_reserve(struct buffer *b, struct allocator *a, size_t more);
+[[nodiscard]] bool buffer_reserve(struct buffer *b, struct allocator *a, size_t more);
 bool buffer_append(struct buffer *b, struct allocator *a, struct span bytes);
 /* Does the work of resp_sink.room() for a writer that writes into the buffer, and sets len. */
 bool buffer_extend_writer(struct buffer *b, struct allocator *a, struct resp_writer *w,

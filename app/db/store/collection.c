@@ -526,16 +526,6 @@ zset_remove_found(struct allocator *a, struct collection *c, struct span name,
 	return true;
 }
 
-enum put_result
-zset_remove(struct allocator *a, const struct collection_rules *rules, struct collection *c,
-	    struct span name)
-{
-	struct zset_place place;
-	if (!zset_find(rules, c, name, NULL, &place))
-		return PUT_NEW;
-	return zset_remove_found(a, c, name, &place) ? PUT_OLD : PUT_FULL;
-}
-
 /* Removes members from the tree by name. Returns how many it could. */
 static ALWAYS_INLINE unsigned
 remove_names(struct allocator *a, const struct collection_rules *rules, struct collection *c,

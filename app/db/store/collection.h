@@ -87,7 +87,7 @@ collection_has_index(const struct collection *c)
 enum put_result { PUT_NEW, PUT_OLD, PUT_FULL };
 
 /* Returns an empty collection; NULL if there is no memory. */
-struct collection *collection_create(struct allocator *a, enum value_type type);
+[[nodiscard]] struct collection *collection_create(struct allocator *a, enum value_type type);
 /* Frees all of it at once, whatever its size. c must not be NULL. */
 void collection_destroy(struct allocator *a, struct collection *c);
 /* Offers the collection's nodes to allocator.move, from *rank on, which is 0 at first. *moved gets
@@ -110,8 +110,9 @@ struct collection *collection_ref(struct allocator *a, const struct collection *
 /* The same for a snapshot (references.h). The result may only be read and released. */
 struct collection *collection_keep(struct allocator *a, const struct collection *c);
 /* The same for a copy that shares nothing, and so takes as much memory as it will after a load. */
-struct collection *collection_copy(struct allocator *a, const struct collection_rules *rules,
-				   const struct collection *c);
+[[nodiscard]] struct collection *collection_copy(struct allocator *a,
+						 const struct collection_rules *rules,
+						 const struct collection *c);
 void collection_check(const struct collection *c);
 
 /* Returns the tree with all items in their order: scores of a zset, items of others. */
@@ -175,9 +176,6 @@ bool zset_score(const struct collection_rules *rules, struct collection *c, stru
 /* Adds the member (PUT_NEW) or changes its score (PUT_OLD). score must not be NaN. */
 enum put_result zset_put(struct allocator *a, const struct collection_rules *rules,
 			 struct collection *c, struct span name, double score);
-/* Returns PUT_OLD if it removed the member, PUT_NEW if there was none, PUT_FULL without memory. */
-enum put_result zset_remove(struct allocator *a, const struct collection_rules *rules,
-			    struct collection *c, struct span name);
 /* Removes the item at this cursor of scores. Returns false if there is no memory. */
 bool zset_remove_at(struct allocator *a, const struct collection_rules *rules, struct collection *c,
 		    struct tree_cursor *at);

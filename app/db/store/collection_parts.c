@@ -1,5 +1,6 @@
 /* app/db/store/collection_parts.c - shares, copies, measures, moves, checks and frees whole
  * collections. All of that goes by parts_of(), so a new part has to be listed only there. */
+#include <stdcountof.h>
 #include <string.h>
 
 #include "app/db/store/collection_forms.h"
@@ -27,7 +28,7 @@ list_stream(struct stream_value *s, struct parts *p)
 				&s->pending,        &s->owned,     &s->by_time,
 				&s->idmp.producers, &s->idmp.ids,  &s->idmp.order};
 	static_assert(sizeof(trees) < sizeof(p->trees), "they fit behind the entries");
-	for (size_t i = 0; i < sizeof(trees) / sizeof(trees[0]); i++)
+	for (size_t i = 0; i < countof(trees); i++)
 		p->trees[p->count++] = trees[i];
 }
 

@@ -47,8 +47,9 @@ keyspace_key_in(const struct keyspace *ks, struct span name, uint16_t slot, stru
 	out->hash = name_hash(&ks->secret, name.at, name.len);
 }
 
-/* This inlines XXH3, whose call would cost as much as the hash of a short key. */
-__attribute__((flatten)) void
+/* This inlines XXH3, whose call would cost as much as the hash of a short key. It runs for every
+ * key and copies nothing to its stack, so it has no canary. Nor has keyspace_find(). */
+__attribute__((flatten, no_stack_protector)) void
 keyspace_key(const struct keyspace *ks, struct span name, struct key *out)
 {
 	keyspace_key_in(ks, name, key_slot(name.at, name.len), out);
@@ -576,7 +577,7 @@ find_live(struct keyspace *ks, const struct key *key, uint64_t now_ms, struct pl
 	return NULL;
 }
 
-struct entry *
+__attribute__((no_stack_protector)) struct entry *
 keyspace_find(struct keyspace *ks, const struct key *key, uint64_t now_ms)
 {
 	struct place place;

@@ -84,8 +84,8 @@ struct keyspace_watch {
 };
 
 /* Returns an empty keyspace, or NULL if there is no memory. secret keys the hash function. */
-struct keyspace *keyspace_create(struct allocator *allocator, const uint8_t secret[16],
-				 uint32_t databases);
+[[nodiscard]] struct keyspace *keyspace_create(struct allocator *allocator,
+					       const uint8_t secret[16], uint32_t databases);
 /* Returns another view of an empty keyspace, or NULL. The allocators must share their memory. */
 struct keyspace *keyspace_join(struct keyspace *first, struct allocator *allocator);
 /* Deletes all keys and frees the view. No lcore may use any view from then on, but to destroy

@@ -108,7 +108,7 @@ size_t leaf_item_size(struct shape shape, const struct item *item);
 size_t leaf_packed_size(const struct tree_node *leaf);
 /* Returns an empty leaf with one reference and at least size bytes, header included; size <=
  * LEAF_MAX. Returns NULL if there is no memory. */
-struct tree_node *leaf_create(struct allocator *a, struct shape shape, size_t size);
+[[nodiscard]] struct tree_node *leaf_create(struct allocator *a, struct shape shape, size_t size);
 
 /* ---- one item ---- */
 

@@ -49,6 +49,7 @@ enum slot_mode {
 	SLOT_MODE_FORMER_FAILED = 256,
 	SLOT_MODE_NO_COPY = 512,  /* replica: it lacks the keys of its shard (dataset_is_whole()) */
 	SLOT_MODE_SETTLED = 1024, /* replica in a set: it has caught up since it began to follow */
+	SLOT_MODE_RECALLS = 2048, /* a restarted primary takes data back (app/data/repl/recall.h) */
 };
 /* The bits that data lcore 1 writes. The control lcore writes the others. */
 #define SLOT_MODE_OF_REPLICATION                                                                   \

@@ -1,13 +1,9 @@
 /* app/db/store/slot_tally.c - sums of weights on three levels: ranges, blocks and the total. */
 #include "app/db/store/slot_tally.h"
 
-#define BLOCKS (SLOT_COUNT / TALLY_SLOTS / TALLY_RANGES)
+#include "proto/base/counter.h"
 
-static uint64_t
-sum_of(const _Atomic uint64_t *sum)
-{
-	return atomic_load_explicit(sum, memory_order_relaxed);
-}
+#define BLOCKS (SLOT_COUNT / TALLY_SLOTS / TALLY_RANGES)
 
 static void
 set_weight(struct slot_tally *t, uint32_t slot, uint32_t keys)
@@ -47,7 +43,7 @@ static uint32_t
 find_sum(const _Atomic uint64_t *sums, uint32_t count, uint64_t *nth)
 {
 	uint32_t i = 0;
-	for (uint64_t sum; i < count && *nth >= (sum = sum_of(&sums[i])); i++)
+	for (uint64_t sum; i < count && *nth >= (sum = counter_read(&sums[i])); i++)
 		*nth -= sum;
 	return i;
 }
@@ -55,7 +51,7 @@ find_sum(const _Atomic uint64_t *sums, uint32_t count, uint64_t *nth)
 uint32_t
 slot_tally_draw(const struct slot_tally *t, struct prng *prng, uint64_t *nth)
 {
-	uint64_t total = sum_of(&t->total);
+	uint64_t total = counter_read(&t->total);
 	if (total == 0)
 		return SLOT_COUNT;
 	*nth = prng_below(prng, total);
@@ -78,7 +74,7 @@ slot_tally_next(const struct slot_tally *t, uint32_t slot)
 {
 	while (slot < SLOT_COUNT && slot_tally_weight(t, slot) == 0) {
 		uint32_t range = slot / TALLY_SLOTS;
-		slot = sum_of(&t->ranges[range]) == 0 ? (range + 1) * TALLY_SLOTS : slot + 1;
+		slot = counter_read(&t->ranges[range]) == 0 ? (range + 1) * TALLY_SLOTS : slot + 1;
 	}
 	return slot;
 }

@@ -146,11 +146,15 @@ append_node(struct allocator *a, struct stream_value *s, struct stream_id id, st
 	return inserted;
 }
 
-/* Appends a node with a copy of these bytes. */
+/* Appends a node with a copy of these bytes. Nodes are saved as they are, so the copy gets the form
+ * that other servers can read. */
 static bool
 append_copy(struct allocator *a, struct stream_value *s, struct stream_id id, struct span pack)
 {
-	struct blob *blob = blob_create_compact(a, pack);
+	size_t size = listpack_pad(NULL, pack);
+	struct blob *blob = size == pack.len ? blob_create_compact(a, pack) : blob_create(a, size);
+	if (blob != NULL && size != pack.len)
+		listpack_pad(blob->bytes, pack);
 	return blob != NULL && append_node(a, s, id, blob);
 }
 
@@ -387,7 +391,7 @@ stream_add(struct allocator *a, const struct collection_rules *rules, struct str
 		added = add_in_new_node(a, s, id, fields);
 	if (!added)
 		return false;
-	s->added++;
+	s->added += s->added < INT64_MAX; /* commands and files cannot hold more */
 	s->last = id;
 	if (s->length++ == 0)
 		s->first = id;

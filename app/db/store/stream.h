@@ -61,7 +61,7 @@ stream_of(struct collection *c) /* NULL gives NULL */
 }
 
 /* These work as collection_create() and collection_ref(). NULL: no memory. */
-struct stream_value *stream_create(struct allocator *a);
+[[nodiscard]] struct stream_value *stream_create(struct allocator *a);
 struct stream_value *stream_ref(struct allocator *a, const struct stream_value *s);
 /* collection_check() calls this once it has checked the trees. */
 void stream_check(const struct stream_value *s);

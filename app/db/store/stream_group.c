@@ -764,10 +764,18 @@ group_advance(const struct stream_value *s, struct stream_group *g, struct strea
 	/* Counting on is right only if no entry after the previous one was trimmed or deleted. */
 	if (g->read != READ_UNKNOWN && stream_id_compare(g->last, s->first) >= 0 &&
 	    !deleted_ahead(s, g->last))
-		g->read++;
+		g->read += (uint64_t)g->read < s->added;
 	else if (s->added > 0)
 		g->read = stream_position(s, id);
 	g->last = id;
+}
+
+/* Whether all entries lie above that ID, and none between them has been deleted. */
+static bool
+precedes_all(const struct stream_value *s, struct stream_id id)
+{
+	return stream_id_compare(id, s->first) < 0 &&
+	       stream_id_compare(s->max_deleted, s->first) < 0;
 }
 
 bool
@@ -776,6 +784,8 @@ group_lag(const struct stream_value *s, const struct stream_group *g, int64_t *l
 	int64_t read = g->read;
 	if (s->added == 0)
 		read = 0;
+	else if (s->length == 0 || precedes_all(s, g->last))
+		read = (int64_t)(s->added - s->length);
 	else if (read == READ_UNKNOWN || deleted_ahead(s, g->last))
 		read = stream_position(s, g->last);
 	*lag = (int64_t)s->added - read;

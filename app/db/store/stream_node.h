@@ -119,7 +119,8 @@ struct stream_fields {            /* the fields of an entry that is to be added 
 };
 
 /* A node with one entry; the caller has its only reference. NULL: no memory. */
-struct blob *stream_node_create(struct allocator *a, const struct stream_fields *fields);
+[[nodiscard]] struct blob *stream_node_create(struct allocator *a,
+					      const struct stream_fields *fields);
 /* The node's size in bytes after one more entry. */
 size_t stream_node_size_with(const struct stream_node *n, struct stream_id id,
 			     const struct stream_fields *fields);

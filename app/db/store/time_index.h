@@ -19,7 +19,7 @@ struct field_id {
 };
 
 /* Returns an empty index, or NULL if there is no memory. collection_destroy() frees it. */
-struct collection *time_index_create(struct allocator *a);
+[[nodiscard]] struct collection *time_index_create(struct allocator *a);
 /* Call this before a twin is added to the hash. Returns false if there is no memory. */
 bool time_index_admit_twin(struct allocator *a, struct collection *c, uint32_t hash);
 

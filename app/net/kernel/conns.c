@@ -6,6 +6,7 @@
 #include "app/net/kernel/conns.h"
 
 #include <errno.h>
+#include <stdcountof.h>
 #include <string.h>
 
 #include <rte_malloc.h>
@@ -300,7 +301,7 @@ receive(int fd, struct iovec target, uint8_t *input, size_t room)
 	if (target.iov_len == 0)
 		return recv(fd, input, room, 0);
 	struct iovec pieces[] = {target, {input, room}};
-	return recvmsg(fd, &(struct msghdr){.msg_iov = pieces, .msg_iovlen = RTE_DIM(pieces)}, 0);
+	return recvmsg(fd, &(struct msghdr){.msg_iov = pieces, .msg_iovlen = countof(pieces)}, 0);
 }
 
 /* Returns the number of bytes. The layer may end in here. After a read of READ_HEAD, the next one

@@ -56,6 +56,8 @@ tcp_socket_listen(const union socket_address *at, struct tcp_listen_options opti
 		return -errno;
 	tcp_socket_set(fd, IPPROTO_IP, IP_FREEBIND, options.may_be_missing);
 	tcp_socket_prepare(fd, options.keepalive_s);
+	if (options.send_buffer != 0)
+		tcp_socket_set(fd, SOL_SOCKET, SO_SNDBUF, options.send_buffer);
 	if (options.mark != 0)
 		tcp_socket_set(fd, SOL_SOCKET, SO_MARK, (int)options.mark);
 	if (at->any.sa_family == AF_INET6)

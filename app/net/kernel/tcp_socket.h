@@ -9,6 +9,7 @@ struct tcp_listen_options {
 	bool may_be_missing; /* the machine need not have the address yet */
 	/* Accepted sockets inherit these. A mark needs CAP_NET_ADMIN, and is otherwise left out. */
 	uint32_t keepalive_s, mark;
+	int send_buffer; /* for SO_SNDBUF; 0: the kernel lets it grow */
 };
 
 /* Returns false if the machine does not have this address. Its port must be 0. */

@@ -41,9 +41,8 @@ describe_interface(const char *name, struct port_device *device, struct port_opt
 }
 
 static void
-ignore_memory_event(enum rte_mem_event event, const void *at, size_t len, void *unused)
+ignore_memory_event(enum rte_mem_event, const void *, size_t, void *)
 {
-	(void)event, (void)at, (void)len, (void)unused;
 }
 
 /* EAL has no function that tells, but it takes no such callback if its heap cannot grow. */

@@ -15,11 +15,11 @@
 #define DRIVER      "pollis_lazy"
 #define GROUP_MBUFS 64u
 
-enum group_use { GROUP_PURGED, GROUP_RESTING, GROUP_USED };
+enum group_use : uint8_t { GROUP_PURGED, GROUP_RESTING, GROUP_USED };
 
 struct group {
 	_Atomic uint64_t free;
-	_Atomic uint8_t use; /* enum group_use */
+	_Atomic enum group_use use;
 };
 
 struct lazy_pool {

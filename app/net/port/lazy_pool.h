@@ -10,8 +10,8 @@
 struct rte_mempool;
 
 /* Works as rte_pktmbuf_pool_create(). */
-struct rte_mempool *lazy_pool_create(const char *name, unsigned count, unsigned cache,
-				     uint16_t private_size, uint16_t data_size);
+[[nodiscard]] struct rte_mempool *lazy_pool_create(const char *name, unsigned count, unsigned cache,
+						   uint16_t private_size, uint16_t data_size);
 /* Takes one step of a pass that returns the pages of mbufs which have been free since the pass
  * before. Returns false at its end. Always call it on the same thread. */
 bool lazy_pool_purge_step(struct rte_mempool *pool);

@@ -5,6 +5,7 @@
 #include <errno.h>
 #include <fcntl.h>
 #include <signal.h>
+#include <stdcountof.h>
 #include <stdio.h>
 #include <string.h>
 
@@ -333,10 +334,10 @@ join_groups(const struct port *port)
 {
 	const struct address groups[] = {ipv6_all_nodes, ipv6_solicited_node(port->plan.ipv6),
 					 ipv6_solicited_node(ipv6_link_local(port->mac))};
-	struct rte_ether_addr macs[RTE_DIM(groups)];
-	for (size_t i = 0; i < RTE_DIM(groups); i++)
+	struct rte_ether_addr macs[countof(groups)];
+	for (size_t i = 0; i < countof(groups); i++)
 		memcpy(macs[i].addr_bytes, ipv6_group_mac(groups[i]).bytes, MAC_SIZE);
-	uint32_t count = RTE_DIM(groups) - address_equal(groups[1], groups[2]);
+	uint32_t count = countof(groups) - address_equal(groups[1], groups[2]);
 	int rc = rte_eth_dev_set_mc_addr_list(port->id, macs, count);
 	if (rc < 0)
 		rc = rte_eth_allmulticast_enable(port->id);

@@ -133,8 +133,8 @@ port_has_backlog(const struct port *port, uint16_t queue)
 	return port_backlog_count(port, queue) > 0;
 }
 
-uint16_t port_shared_send(struct port *port, uint16_t queue, struct rte_mbuf **frames,
-			  uint16_t count);
+[[nodiscard]] uint16_t port_shared_send(struct port *port, uint16_t queue, struct rte_mbuf **frames,
+					uint16_t count);
 
 /* Returns how many frames the device has taken. The next offer must begin with the others. */
 static inline uint16_t

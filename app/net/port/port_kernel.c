@@ -6,9 +6,8 @@
 #include "app/net/port/port_internal.h"
 
 static uint16_t
-receive_nothing(struct port *port, uint16_t queue, struct rte_mbuf **frames, uint16_t max)
+receive_nothing(struct port *, uint16_t, struct rte_mbuf **, uint16_t)
 {
-	(void)port, (void)queue, (void)frames, (void)max;
 	return 0;
 }
 

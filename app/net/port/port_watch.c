@@ -2,6 +2,7 @@
 #include "app/net/port/port_watch.h"
 
 #include <fnmatch.h>
+#include <stdcountof.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
@@ -34,11 +35,10 @@ static const enum rte_eth_event_type port_events[] = {
 /* A driver that has recovered by itself need not have kept multicast groups and flow rules, so the
  * port is restarted as after a reset. After a failed recovery it can only be closed. */
 static int
-on_port_event(uint16_t id, enum rte_eth_event_type type, void *port_watch, void *unused)
+on_port_event(uint16_t, enum rte_eth_event_type type, void *port_watch, void *)
 {
 	struct port_watch *watch = port_watch;
 	bool is_gone = type == RTE_ETH_EVENT_INTR_RMV || type == RTE_ETH_EVENT_RECOVERY_FAILED;
-	(void)id, (void)unused;
 	if (type != RTE_ETH_EVENT_ERR_RECOVERING)
 		port_watch_lose(watch, is_gone ? PORT_REMOVED : PORT_RESET);
 	atomic_store(&watch->recovering, type == RTE_ETH_EVENT_ERR_RECOVERING);
@@ -47,9 +47,8 @@ on_port_event(uint16_t id, enum rte_eth_event_type type, void *port_watch, void 
 
 /* vfio-pci asks for the card back before the kernel takes it away, and waits until we end. */
 static void
-on_card_event(const char *name, enum rte_dev_event_type type, void *watch)
+on_card_event(const char *, enum rte_dev_event_type type, void *watch)
 {
-	(void)name;
 	if (type == RTE_DEV_EVENT_REMOVE)
 		port_watch_lose(watch, PORT_REMOVED);
 }
@@ -245,7 +244,7 @@ listen_to(struct port_watch *watch, uint16_t id, const struct rte_eth_dev_info *
 	if (port_is_card(info))
 		snprintf(port->card, sizeof(port->card), "%s", rte_dev_name(info->device));
 	pthread_mutex_unlock(&watch->driver);
-	for (size_t i = 0; i < RTE_DIM(port_events); i++)
+	for (size_t i = 0; i < countof(port_events); i++)
 		rte_eth_dev_callback_register(id, port_events[i], on_port_event, watch);
 	if (port->card[0] != '\0')
 		rte_dev_event_callback_register(port->card, on_card_event, watch);
@@ -289,7 +288,7 @@ port_watch_stop(struct port_watch *watch)
 	if (!watch->started)
 		return;
 	for (struct watched_port *p = watch->ports; p < watch->ports + watch->port_count; p++) {
-		for (size_t i = 0; i < RTE_DIM(port_events); i++)
+		for (size_t i = 0; i < countof(port_events); i++)
 			rte_eth_dev_callback_unregister(p->id, port_events[i], on_port_event,
 							watch);
 		if (p->card[0] != '\0')

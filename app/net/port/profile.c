@@ -3,6 +3,7 @@
 #include "app/net/port/profile.h"
 
 #include <errno.h>
+#include <stdcountof.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
@@ -11,6 +12,7 @@
 #include <rte_errno.h>
 #include <rte_ethdev.h>
 
+#include "app/sys/threads/folder.h"
 #include "proto/base/number.h"
 #include "proto/base/span.h"
 
@@ -157,19 +159,18 @@ take_offloads(uint64_t *out, struct span words, const struct offload known[OFFLO
 }
 
 static bool
-take_rx_offloads(struct profile *profile, size_t offset, struct span words)
+take_rx_offloads(struct profile *profile, size_t, struct span words)
 {
 	static const struct offload known[OFFLOADS_MAX] = {
 		{"ipv4-checksum", RTE_ETH_RX_OFFLOAD_IPV4_CKSUM},
 		{"tcp-checksum", RTE_ETH_RX_OFFLOAD_TCP_CKSUM},
 		{"tcp-coalescing", RTE_ETH_RX_OFFLOAD_TCP_LRO},
 	};
-	(void)offset;
 	return take_offloads(&profile->rx_offloads, words, known);
 }
 
 static bool
-take_tx_offloads(struct profile *profile, size_t offset, struct span words)
+take_tx_offloads(struct profile *profile, size_t, struct span words)
 {
 	static const struct offload known[OFFLOADS_MAX] = {
 		{"ipv4-checksum", RTE_ETH_TX_OFFLOAD_IPV4_CKSUM},
@@ -177,7 +178,6 @@ take_tx_offloads(struct profile *profile, size_t offset, struct span words)
 		{"tcp-segmentation", RTE_ETH_TX_OFFLOAD_TCP_TSO},
 		{"zero-copy", PROFILE_TX_ZERO_COPY},
 	};
-	(void)offset;
 	return take_offloads(&profile->tx_offloads, words, known);
 }
 
@@ -200,7 +200,7 @@ static const struct row rows[] = {
 	{"tx-offloads", TX_OFFLOADS, take_tx_offloads, AT(tx_offloads)},
 };
 
-#define ROW_COUNT (sizeof(rows) / sizeof(rows[0]))
+#define ROW_COUNT countof(rows)
 static_assert(ROW_COUNT <= 32, "a bit each in profile_parse()");
 
 void
@@ -279,14 +279,17 @@ profile_parse(struct profile *profile, const char *text, size_t len, int *line,
 
 /* ---- files ---- */
 
-/* dirs: one folder, or several separated by colons. False: none of them has the file. */
+/* dirs: one folder, or several separated by colons. False: none of them has the file. If the
+ * operator has named them, the search also ends at one in which we cannot look. */
 static bool
-find_file(const char *dirs, const char *name, char path[PATH_SIZE])
+find_file(const char *dirs, bool is_named, const char *name, char path[PATH_SIZE])
 {
 	while (*dirs != '\0') {
 		int len = (int)strcspn(dirs, ":");
 		int n = snprintf(path, PATH_SIZE, "%.*s/%s.conf", len, dirs, name);
-		if (n > 0 && n < PATH_SIZE && access(path, F_OK) == 0)
+		if (n > 0 && n < PATH_SIZE &&
+		    (access(path, F_OK) == 0 ||
+		     (is_named && folder_obstacle(path, F_OK) != nullptr)))
 			return true;
 		dirs += len;
 		dirs += *dirs == ':';
@@ -360,7 +363,7 @@ profile_find(struct profile *profile, const char *dir, const char *name, const c
 	const char *wanted = name[0] != '\0' ? name : driver;
 	char path[PATH_SIZE];
 	enum profile_result result = PROFILE_ABSENT;
-	if (strchr(wanted, '/') == NULL && find_file(dirs, wanted, path))
+	if (strchr(wanted, '/') == NULL && find_file(dirs, dir[0] != '\0', wanted, path))
 		result = read_file(profile, path, error);
 	else if (dir[0] == '\0')
 		result = read_built_in(profile, wanted, error);
@@ -378,4 +381,27 @@ profile_find(struct profile *profile, const char *dir, const char *name, const c
 		 "profile %.40s is for driver %s, but the port uses %.40s: remove --profile",
 		 wanted, profile->driver, driver);
 	return PROFILE_MISMATCH;
+}
+
+bool
+profile_check(const char *dir, const char *name, char error[PROFILE_ERROR_MAX])
+{
+	char path[PATH_SIZE];
+	struct profile profile;
+	if (name[0] != '\0') {
+		enum profile_result result = profile_find(&profile, dir, name, "", error);
+		return result == PROFILE_OK || result == PROFILE_MISMATCH;
+	}
+	const char *why = nullptr;
+	for (const char *at = dir; *at != '\0' && why == nullptr; at += *at == ':') {
+		int len = (int)strcspn(at, ":");
+		snprintf(path, sizeof(path), "%.*s/", len, at);
+		if (access(path, X_OK) == 0)
+			return true;
+		why = folder_obstacle(path, X_OK);
+		at += len;
+	}
+	snprintf(error, PROFILE_ERROR_MAX, "profile-dir %.120s: %s", dir,
+		 why != nullptr ? why : rte_strerror(ENOENT));
+	return dir[0] == '\0';
 }

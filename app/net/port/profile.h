@@ -56,7 +56,6 @@ enum profile_result {
 	PROFILE_TWICE,      /* a directive is stated twice */
 	PROFILE_INCOMPLETE, /* a directive is missing (rule "Complete profiles") */
 	PROFILE_MISMATCH,   /* it is for another driver */
-	PROFILE_RESULT_COUNT,
 };
 
 /* Sets small rings and no offloads, for drivers without a file. */
@@ -73,3 +72,6 @@ enum profile_result profile_parse(struct profile *profile, const char *text, siz
  * PROFILE_ABSENT and *profile has defaults, which the caller may use. For start-up only. */
 enum profile_result profile_find(struct profile *profile, const char *dir, const char *name,
 				 const char *driver, char error[PROFILE_ERROR_MAX]);
+/* For --check, which does not know the driver. Returns false if profile_find() would not find what
+ * dir and name ask for, whatever the driver is. */
+bool profile_check(const char *dir, const char *name, char error[PROFILE_ERROR_MAX]);

@@ -2,7 +2,6 @@
  * it is offered both times. */
 #include "app/net/port/rss.h"
 
-#include <errno.h>
 #include <string.h>
 
 #include <rte_ethdev.h>

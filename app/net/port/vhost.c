@@ -4,7 +4,6 @@
 #include <dlfcn.h>
 #include <string.h>
 
-#include <rte_devargs.h>
 #include <rte_kvargs.h>
 #ifdef RTE_LIB_VHOST
 #include <rte_vhost.h>
@@ -148,9 +147,8 @@ follow_client(struct port *port)
 }
 
 static int
-on_link(uint16_t id, enum rte_eth_event_type type, void *port, void *unused)
+on_link(uint16_t, enum rte_eth_event_type, void *port, void *)
 {
-	(void)id, (void)type, (void)unused;
 	follow_client(port);
 	return 0;
 }
@@ -182,8 +180,7 @@ vhost_started(struct port *port)
 #else
 /* A DPDK that was built without the library has no net_vhost either. */
 void
-vhost_started(struct port *port)
+vhost_started(struct port *)
 {
-	(void)port;
 }
 #endif

@@ -1,7 +1,7 @@
 /* app/net/resp/client.c - a client's input buffer and output window. */
 #include "app/net/resp/client.h"
 
-#include <stdio.h>
+#include <stdcountof.h>
 #include <string.h>
 #include <strings.h>
 
@@ -385,7 +385,7 @@ only_stores(const struct client *client, struct span source)
 		return false;
 	const char *name = memchr(source.at, '$', source.len);
 	size_t left = source.len - (size_t)(name - (const char *)source.at);
-	for (size_t i = 0; i < sizeof(names) / sizeof(names[0]); i++)
+	for (size_t i = 0; i < countof(names); i++)
 		if (left >= strlen(names[i]) && strncasecmp(name, names[i], strlen(names[i])) == 0)
 			return true;
 	return false;

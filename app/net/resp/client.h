@@ -33,7 +33,7 @@
 
 /* These say why a client ended. INFO counts all but CLIENT_OPEN, as client_end_NAME. From
  * CLIENT_END_KILLED on, the server has decided it. */
-enum client_end {
+enum client_end : uint8_t {
 	CLIENT_OPEN,
 	CLIENT_END_PEER,        /* FIN, reset or timeout */
 	CLIENT_END_QUIT,        /* after a reply: QUIT, shutdown */
@@ -48,7 +48,7 @@ enum client_end {
 };
 
 /* These say whether a client's replies wait for the replication stream (cork.c). */
-enum client_cork {
+enum client_cork : uint8_t {
 	CORK_NONE,
 	CORK_TURN,  /* until the end of this turn, which shows whether they have to wait */
 	CORK_WAITS, /* until the stream is safe; only the rest of its batch is read */
@@ -70,14 +70,14 @@ struct client {
 	bool reads_on;               /* client_read_on() */
 	/* Its command that waits or runs elsewhere, or NULL. Nothing is parsed meanwhile. */
 	struct waiter *waiter;
-	uint8_t end;          /* enum client_end */
-	uint8_t cork;         /* enum client_cork; not CORK_NONE: linked in that list of serve */
-	uint8_t postponed;    /* enum verdict: why its next command could not run so far */
-	uint8_t urgent_tries; /* of that command, after a long wait for its slot */
-	bool is_parked;       /* it is linked by park_link, and nothing is parsed */
-	bool is_reset;        /* the connection has ended, so its replies go nowhere */
-	bool has_backlog;     /* it reads on, or has yet to run what it received that way */
-	bool lingers;         /* it has ended, and stays until its output is safe and has left */
+	enum client_end end;
+	enum client_cork cork; /* not CORK_NONE: linked in that list of serve */
+	uint8_t postponed;     /* enum verdict: why its next command could not run so far */
+	uint8_t urgent_tries;  /* of that command, after a long wait for its slot */
+	bool is_parked;        /* it is linked by park_link, and nothing is parsed */
+	bool is_reset;         /* the connection has ended, so its replies go nowhere */
+	bool has_backlog;      /* it reads on, or has yet to run what it received that way */
+	bool lingers;          /* it has ended, and stays until its output is safe and has left */
 	/* cork_link and the next six fields are used only while cork is not CORK_NONE. */
 	TAILQ_ENTRY(client) cork_link;
 	uint32_t cork_position; /* CORK_WAITS: the end of the output that has a fence */

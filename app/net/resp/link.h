@@ -70,11 +70,12 @@ void link_close(struct link *link, struct server *server, bool resets, uint64_t 
 
 /* Returns how many of the bytes the connection has taken. Up to RESP_ROOM_MAX bytes are taken whole
  * or not at all. */
-size_t link_send(struct link *link, struct span bytes);
+[[nodiscard]] size_t link_send(struct link *link, struct span bytes);
 /* The first sends the first count of a command's argc arguments, and the second further ones. After
  * they have returned false, the link must be closed. */
-bool link_send_command(struct link *link, const struct span *argv, uint32_t count, uint32_t argc);
-bool link_send_words(struct link *link, const struct span *argv, uint32_t count);
+[[nodiscard]] bool link_send_command(struct link *link, const struct span *argv, uint32_t count,
+				     uint32_t argc);
+[[nodiscard]] bool link_send_words(struct link *link, const struct span *argv, uint32_t count);
 /* Makes AUTH with masteruser and masterauth, and returns the number of its words. */
 uint32_t link_auth_words(const struct config *config, struct span argv[3]);
 /* Sends that AUTH if there is a password. It returns as link_send_command() does. */

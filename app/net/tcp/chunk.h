@@ -16,14 +16,14 @@
 
 #include <rte_mbuf.h>
 
-enum chunk_kind { CHUNK_BYTES, CHUNK_REFERENCE, CHUNK_LABEL, CHUNK_HEAP };
+enum chunk_kind : uint8_t { CHUNK_BYTES, CHUNK_REFERENCE, CHUNK_LABEL, CHUNK_HEAP };
 
 struct chunk {
 	struct rte_mbuf *next; /* in its queue; NULL: last */
 	const uint8_t *at;     /* first payload byte */
 	uint32_t len;
 	uint32_t position; /* of the first byte: stream offset (send), sequence number (receive) */
-	uint8_t kind;      /* enum chunk_kind */
+	enum chunk_kind kind;
 	/* Sent by reference: the driver may still read it, so it is never appended to. */
 	bool sealed;
 	bool open;    /* conn_room() gave out the space behind its bytes: not freed, sent by copy */

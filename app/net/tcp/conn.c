@@ -390,7 +390,7 @@ tx_link(struct conn *conn, struct rte_mbuf *m, enum chunk_kind kind)
 	c->next = NULL;
 	c->len = 0;
 	c->position = conn->tx_front + conn->tx_bytes;
-	c->kind = (uint8_t)kind;
+	c->kind = kind;
 	c->sealed = kind != CHUNK_BYTES;
 	c->open = false;
 	if (conn->tx_last == NULL)
@@ -532,7 +532,7 @@ conn_figures(const struct conn *conn, struct conn_figures *out)
 	const struct conn *lower = conn->flags & CONN_UPPER ? upper_lower(conn) : NULL;
 	const struct tcp *t = lower != NULL ? &lower->tcp : &conn->tcp;
 	*out = (struct conn_figures){
-		.state = conn_is_kernel(conn) ? "kernel" : tcp_state_name((enum tcp_state)t->state),
+		.state = conn_is_kernel(conn) ? "kernel" : tcp_state_name(t->state),
 		.rtt = t->rtt.srtt_8 / 8,
 		.rtt_deviation = t->rtt.rttvar_4 / 4,
 		.rto = t->rtt.rto_us,

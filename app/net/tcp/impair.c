@@ -2,6 +2,7 @@
  * that equal times keep their order. */
 #include "app/net/tcp/impair.h"
 
+#include <stdcountof.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
@@ -50,7 +51,7 @@ parse_field(const char *name, size_t name_len, double value, struct impair_confi
 		config->seed = (uint64_t)value;
 		return true;
 	}
-	for (size_t i = 0; i < sizeof(fields) / sizeof(fields[0]); i++)
+	for (size_t i = 0; i < countof(fields); i++)
 		if (strlen(fields[i].name) == name_len &&
 		    memcmp(name, fields[i].name, name_len) == 0 && value <= fields[i].max) {
 			*fields[i].to = (uint32_t)(value * fields[i].scale);

@@ -42,7 +42,8 @@ struct impair;
 bool impair_parse(const char *text, struct impair_config *config, char *error);
 /* config is copied. Duplicated and corrupted frames come from pool. Returns NULL if there is no
  * memory. */
-struct impair *impair_create(const struct impair_config *config, struct rte_mempool *pool);
+[[nodiscard]] struct impair *impair_create(const struct impair_config *config,
+					   struct rte_mempool *pool);
 void impair_destroy(struct impair *impair); /* frees what is held */
 /* Takes ownership of the frames. */
 void impair_push(struct impair *impair, struct rte_mbuf **frames, uint16_t count, uint64_t now_us);

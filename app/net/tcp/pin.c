@@ -36,9 +36,8 @@ stack_pinned_bytes(const struct stack *stack)
 }
 
 static void
-free_memory(void *bytes, void *mbuf)
+free_memory(void *, void *mbuf)
 {
-	(void)bytes;
 	rte_pktmbuf_free(mbuf);
 }
 

@@ -91,7 +91,7 @@ void stack_config_addresses(struct stack_config *config, const uint8_t mac[6],
 			    const struct networks *networks);
 /* Copies config, whose pools and allocator must outlive the stack. name makes the flow table's name
  * unique in the process. Returns NULL and sets rte_errno without memory. */
-struct stack *stack_create(const char *name, const struct stack_config *config);
+[[nodiscard]] struct stack *stack_create(const char *name, const struct stack_config *config);
 /* Frees all connections without telling their peers, and all mbufs. */
 void stack_destroy(struct stack *stack);
 
@@ -189,10 +189,10 @@ struct conn_head {
 	void *user;
 	struct address remote_address;
 	uint16_t remote_port, local_port;
-	uint8_t events;    /* enum conn_event; cleared when stack_next_ready() hands it out again */
-	uint8_t end;       /* enum tcp_event that ended it */
-	uint8_t transport; /* enum transport; see conn_layer.h */
-	bool is_link;      /* the user sets it if user is a link to another node, not a client */
+	uint8_t events; /* enum conn_event; cleared when stack_next_ready() hands it out again */
+	uint8_t end;    /* enum tcp_event that ended it */
+	enum transport transport; /* see conn_layer.h */
+	bool is_link; /* the user sets it if user is a link to another node, not a client */
 };
 
 static inline struct conn_head *

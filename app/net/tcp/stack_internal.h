@@ -204,8 +204,8 @@ void stack_relieve(struct stack *stack); /* frees mbufs, if they run short */
 uint32_t stack_set_shares(struct stack *stack);
 
 /* Connections: stack.c. */
-struct conn *stack_conn_new(struct stack *stack, const struct flow *key,
-			    void *user); /* NULL: full */
+[[nodiscard]] struct conn *stack_conn_new(struct stack *stack, const struct flow *key,
+					  void *user); /* NULL: full */
 void stack_conn_end(struct conn *conn,
 		    uint8_t reason); /* out of the flow table; END to the user, or freed */
 void stack_conn_ready(struct conn *conn, uint8_t events); /* events for the user, unless released */

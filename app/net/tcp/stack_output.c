@@ -10,7 +10,6 @@
  */
 #include "app/net/tcp/chunk.h"
 #include "app/net/tcp/stack_internal.h"
-#include "proto/base/assert.h"
 #include "proto/base/compiler.h"
 #include "proto/inet/checksum.h"
 

@@ -11,7 +11,7 @@
 /* The start of a key that each record reads: round keys, and the powers of the hash key. */
 #define CIPHER_HOT_SIZE (7 * CACHE_LINE)
 
-enum cipher_library { CIPHER_EVP, CIPHER_IPSEC_MB, CIPHER_LIBRARY_COUNT };
+enum cipher_library : uint8_t { CIPHER_EVP, CIPHER_IPSEC_MB, CIPHER_LIBRARY_COUNT };
 
 /* RFC 8446 B.4 */
 enum cipher_suite { CIPHER_AES_128_GCM_SHA256 = 0x1301, CIPHER_AES_256_GCM_SHA384 = 0x1302 };
@@ -21,8 +21,8 @@ enum cipher_suite { CIPHER_AES_128_GCM_SHA256 = 0x1301, CIPHER_AES_256_GCM_SHA38
 enum cipher_library cipher_best_library(void);
 /* library is CIPHER_EVP or the best one. Returns NULL without memory, for another suite, and for a
  * secret of the wrong size. */
-struct record_key *cipher_key_create(enum cipher_library library, unsigned suite,
-				     struct span secret);
+[[nodiscard]] struct record_key *cipher_key_create(enum cipher_library library, unsigned suite,
+						   struct span secret);
 /* Wipes and frees a key, which may be NULL. */
 void cipher_key_free(struct record_key *key);
 

@@ -3,6 +3,7 @@
 #include "app/net/tls/context.h"
 
 #include <stdarg.h>
+#include <stdcountof.h>
 #include <stdio.h>
 #include <string.h>
 #include <strings.h>
@@ -59,7 +60,7 @@ allow_protocols(const struct loader *l, SSL_CTX *ctx)
 	while (*at != '\0') {
 		size_t len = strcspn(at, " ");
 		uint64_t option = 0;
-		for (size_t i = 0; i < sizeof(known) / sizeof(known[0]); i++)
+		for (size_t i = 0; i < countof(known); i++)
 			if (strlen(known[i].name) == len &&
 			    strncasecmp(at, known[i].name, len) == 0)
 				option = known[i].option;
@@ -86,9 +87,8 @@ allow_ciphers(const struct loader *l, SSL_CTX *ctx)
 
 /* Without this callback, OpenSSL would ask for the passphrase on the terminal. */
 static int
-give_passphrase(char *to, int size, int writes, void *passphrase)
+give_passphrase(char *to, int size, int, void *passphrase)
 {
-	(void)writes;
 	if (passphrase == NULL || *(const char *)passphrase == '\0')
 		return -1;
 	int len = snprintf(to, (size_t)size, "%s", (const char *)passphrase);
@@ -128,6 +128,11 @@ trust_authorities(const struct loader *l, SSL_CTX *ctx)
 		       refuse(l,
 			      "Either tls-ca-cert-file or tls-ca-cert-dir must be specified when "
 			      "tls-cluster, tls-replication or tls-auth-clients are enabled!");
+	char path[PATH_MAX];
+	const char *why = tls_authorities_obstacle(l->source, path);
+	if (why != nullptr)
+		return refuse(l, "Failed to configure CA certificate(s) file/directory: %s: %s",
+			      path, why);
 	return SSL_CTX_load_verify_locations(ctx, file, dir) == 1 ||
 	       refuse(l, "Failed to configure CA certificate(s) file/directory: %s",
 		      file != NULL ? tls->ca_cert_file : tls->ca_cert_dir);

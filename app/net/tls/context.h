@@ -22,7 +22,7 @@
 struct ssl_ctx_st;
 struct ssl_st;
 
-enum tls_role {
+enum tls_role : uint8_t {
 	TLS_ACCEPTS_CLIENT, /* tls-auth-clients decides whether it needs a certificate */
 	TLS_ACCEPTS_NODE,   /* on the cluster bus, which always demands a certificate */
 	TLS_CONNECTS,

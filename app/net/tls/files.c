@@ -3,15 +3,19 @@
 #include "app/net/tls/files.h"
 
 #include <dirent.h>
+#include <errno.h>
+#include <stdcountof.h>
 #include <stdio.h>
 #include <string.h>
 #include <sys/stat.h>
 #include <time.h>
+#include <unistd.h>
 
 #include <openssl/err.h>
 #include <openssl/pem.h>
 
-#define BLOCK_SIZE 4096
+#define HASH_DIGITS 8
+#define BLOCK_SIZE  4096
 
 const char *
 tls_path(const struct tls_source *source, const char *name, char path[PATH_MAX])
@@ -52,6 +56,34 @@ visit_authorities(const struct tls_source *source, void (*visit)(void *owner, co
 	closedir(dir);
 }
 
+/* OpenSSL opens only names such as 5ed36f99.0. Systems leave links to removed certificates. */
+static void
+note_unreadable(void *found, const char *path)
+{
+	const char *name = strrchr(path, '/') + 1;
+	if (strspn(name, "0123456789abcdef") == HASH_DIGITS && name[HASH_DIGITS] == '.' &&
+	    access(path, R_OK) < 0 && errno == EACCES)
+		snprintf(found, PATH_MAX, "%s", path);
+}
+
+const char *
+tls_authorities_obstacle(const struct tls_source *source, char path[PATH_MAX])
+{
+	char joined[PATH_MAX];
+	struct stat status;
+	const char *dir = tls_path(source, source->tls->ca_cert_dir, joined);
+	if (dir == nullptr)
+		return nullptr;
+	snprintf(path, PATH_MAX, "%s", source->tls->ca_cert_dir);
+	if (stat(dir, &status) == 0 && !S_ISDIR(status.st_mode))
+		return strerrordesc_np(ENOTDIR);
+	if (access(dir, X_OK) < 0)
+		return strerrordesc_np(errno);
+	path[0] = '\0';
+	visit_authorities(source, note_unreadable, path);
+	return path[0] != '\0' ? strerrordesc_np(EACCES) : nullptr;
+}
+
 /* ---- changes ---- */
 
 /* Each block is hashed together with the hash of the path and of the earlier blocks. The files are
@@ -86,7 +118,7 @@ tls_digest_of(const struct tls_source *source)
 				     tls->ca_cert_file,     tls->dh_params_file};
 	struct tls_digest digest = {0};
 	char path[PATH_MAX];
-	for (size_t i = 0; i < sizeof(names) / sizeof(names[0]); i++)
+	for (size_t i = 0; i < countof(names); i++)
 		add_to_digest(&digest, tls_path(source, names[i], path));
 	visit_authorities(source, add_to_digest, &digest);
 	return digest;

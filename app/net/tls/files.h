@@ -36,6 +36,10 @@ struct tls_expiry {
 /* Returns the path of a directive's file, or NULL if the directive is not set. */
 const char *tls_path(const struct tls_source *source, const char *name, char path[PATH_MAX]);
 
+/* OpenSSL looks into tls-ca-cert-dir only during handshakes. Returns why that would fail, and puts
+ * the name of the folder or file in path; or returns nullptr. */
+const char *tls_authorities_obstacle(const struct tls_source *source, char path[PATH_MAX]);
+
 /* Links are followed. A file that cannot be read counts as empty, and so does a pipe. */
 struct tls_digest tls_digest_of(const struct tls_source *source);
 bool tls_digest_equal(const struct tls_digest *a, const struct tls_digest *b);

@@ -28,10 +28,9 @@ chosen(void)
 }
 
 static void *
-allocate(size_t size, const char *file, int line)
+allocate(size_t size, const char *, int)
 {
 	struct tls_spares *spares = *chosen();
-	(void)file, (void)line;
 	if (spares == NULL)
 		return malloc(size);
 	for (unsigned i = 0; i < TLS_SPARE_SIZES; i++) {
@@ -47,19 +46,17 @@ allocate(size_t size, const char *file, int line)
 }
 
 static void *
-resize(void *block, size_t size, const char *file, int line)
+resize(void *block, size_t size, const char *, int)
 {
-	(void)file, (void)line;
 	if (*chosen() != NULL)
 		counter_add(&(*chosen())->misses, 1);
 	return realloc(block, size);
 }
 
 static void
-release(void *block, const char *file, int line)
+release(void *block, const char *, int)
 {
 	struct tls_spares *spares = *chosen();
-	(void)file, (void)line;
 	if (block == NULL)
 		return;
 	size_t size = malloc_usable_size(block);

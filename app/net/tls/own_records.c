@@ -35,7 +35,7 @@ take_secret(const SSL *ssl, const char *line, enum cipher_library library)
 	if (*key != NULL) /* a second key would lose the count of its records */
 		return;
 	*key = key_from(ssl, library, strrchr(line, ' ') + 1);
-	own->library = (uint8_t)library;
+	own->library = library;
 }
 
 static void
@@ -60,10 +60,9 @@ own_records_configure(SSL_CTX *ctx, enum tls_records mode)
 }
 
 static void /* NOLINTNEXTLINE(readability-function-size): OpenSSL decides the parameters */
-count_record(int writes, int version, int type, const void *bytes, size_t len, SSL *ssl, void *arg)
+count_record(int writes, int, int type, const void *, size_t, SSL *ssl, void *)
 {
 	struct own_records *own = SSL_get_app_data(ssl);
-	(void)version, (void)bytes, (void)len, (void)arg;
 	if (!writes || type != SSL3_RT_HEADER)
 		return;
 	own->counts_records = true;

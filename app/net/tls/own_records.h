@@ -13,7 +13,7 @@ struct ssl_st;
 
 struct own_records {
 	struct record_layer records; /* its keys are NULL until OpenSSL has derived their secrets */
-	uint8_t library;             /* enum cipher_library, of the keys */
+	enum cipher_library library; /* of the keys */
 	bool counts_records;         /* OpenSSL has been seen to report the records that it seals */
 };
 

@@ -7,11 +7,10 @@
 #define KEPT_US 500000 /* the command may have been refused, or its client killed */
 
 static void
-run(void *owner, void *job)
+run(void *owner, void *)
 {
 	struct tls_preload *p = owner;
 	const struct tls_source source = {&p->tls, p->dir, p->verifies_nodes};
-	(void)job;
 	tls_loaded_free(&p->loaded);
 	p->is_usable = p->is_wanted && tls_read_files(&source, &p->loaded, p->error);
 	explicit_bzero(&p->tls, sizeof(p->tls)); /* it has the passphrases */

@@ -45,9 +45,8 @@ bio_write(BIO *bio, const char *from, size_t size, size_t *len)
 }
 
 static long
-bio_control(BIO *bio, int command, long number, void *pointer)
+bio_control(BIO *, int command, long, void *)
 {
-	(void)bio, (void)number, (void)pointer;
 	return command == BIO_CTRL_FLUSH;
 }
 
@@ -249,10 +248,9 @@ tls_session_explain(const struct tls_session *session, char *text, size_t size)
 /* ---- the handshake ---- */
 
 static void /* NOLINTNEXTLINE(readability-function-size): OpenSSL decides the parameters */
-watch_message(int writes, int version, int type, const void *bytes, size_t len, SSL *ssl, void *arg)
+watch_message(int writes, int, int type, const void *bytes, size_t len, SSL *, void *arg)
 {
 	struct tls_session *session = arg;
-	(void)version, (void)ssl;
 	if (!writes && type == SSL3_RT_HANDSHAKE && len > 0 &&
 	    *(const uint8_t *)bytes == SSL3_MT_KEY_UPDATE)
 		session->got_key_update = true;

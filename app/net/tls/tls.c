@@ -492,7 +492,7 @@ on_secure(struct layer_provider *provider, struct conn *lower, const struct span
 					: tls->of.accepts;
 	*c = (struct tls_conn){.layer.provider = provider,
 			       .state = host != NULL ? TLS_CONNECTING : TLS_HANDSHAKE,
-			       .role = (uint8_t)(host != NULL ? TLS_CONNECTS : accepts),
+			       .role = host != NULL ? TLS_CONNECTS : accepts,
 			       .left_us = UINT64_MAX,
 			       .peer = conn_head(lower)->remote_address,
 			       .peer_port = conn_head(lower)->remote_port};

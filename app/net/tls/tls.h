@@ -55,7 +55,7 @@ struct tls_figures {
 
 /* Adds the layer to the stack. Returns NULL without memory. What options points to must outlive
  * it. */
-struct tls *tls_create(const struct tls_options *options);
+[[nodiscard]] struct tls *tls_create(const struct tls_options *options);
 /* Starts the worker, unless it runs already. This must happen before the first connection needs
  * TLS, on any thread. Returns 0 or negative errno. */
 int tls_start(struct tls *tls);

@@ -18,20 +18,20 @@ struct tls_step {
 	uint8_t input[TLS_STEP_SIZE], output[TLS_STEP_SIZE];
 };
 
-enum tls_state {
+enum tls_state : uint8_t {
 	TLS_CONNECTING, /* TCP is not established yet */
 	TLS_HANDSHAKE,
 	TLS_OPEN,
 };
 
-enum tls_place { TLS_WITH_LCORE, TLS_IN_QUEUE, TLS_WITH_WORKER };
+enum tls_place : uint8_t { TLS_WITH_LCORE, TLS_IN_QUEUE, TLS_WITH_WORKER };
 
 /* What each record needs comes first, since stack_input() prefetches the start. */
 struct tls_conn {
 	struct layer layer; /* first: conn_of() */
-	uint8_t state;      /* enum tls_state */
-	uint8_t place;      /* enum tls_place */
-	uint8_t role;       /* enum tls_role */
+	enum tls_state state;
+	enum tls_place place;
+	enum tls_role role;
 	uint8_t ending; /* CONN_PEER_DONE and CONN_END, once the lower connection has had them */
 	bool peer_done; /* the user has been told */
 	bool finished;  /* the layer is gone: the session remains to be closed */

@@ -37,8 +37,9 @@ struct link {
 	uint16_t port;
 	bool resolves;                                       /* it is in bus->resolving */
 	char ip[ADDRESS_TEXT_MAX], own_ip[ADDRESS_TEXT_MAX]; /* empty until it is connected */
-	uint64_t created_us;
-	uint8_t *partial; /* the incomplete frame */
+	uint64_t created_us, arrived_us, left_us;            /* as in struct link_facts */
+	uint32_t unsent;                                     /* at the last bus_link_facts() */
+	uint8_t *partial;                                    /* the incomplete frame */
 	uint32_t partial_len, partial_size;
 	uint32_t need; /* its length; 0: not known yet */
 	uint32_t pass; /* how many bytes of a skipped frame are still to come */
@@ -496,6 +497,8 @@ read_link(struct bus *bus, struct link *link, bool is_ending)
 			link->waits = true;
 			return;
 		}
+		if (link->pass > 0 || link->need > BUS_COLLECT_FIRST)
+			link->arrived_us = bus->now_us;
 		if (link->pass > 0) {
 			conn_consume(link->conn, pass_over(link, at));
 			continue;
@@ -576,6 +579,18 @@ accept_link(struct bus *bus, struct conn *conn)
 	report(bus, link, CLUSTER_LINK_ACCEPTED);
 }
 
+/* Returns whether we have a second link to the same bus, which may have replaced this one there. */
+static bool
+has_twin(const struct bus *bus, const struct link *link)
+{
+	for (const struct link *l = bus->links; l < bus->links + bus->touched; l++)
+		if (l != link && l->state == LINK_OPEN && (l->id & 1) == 0 &&
+		    l->gate.peer.port == link->gate.peer.port &&
+		    address_equal(l->gate.peer.address, link->gate.peer.address))
+			return true;
+	return false;
+}
+
 static void
 ready_conn(struct bus *bus, struct conn *conn)
 {
@@ -601,7 +616,8 @@ ready_conn(struct bus *bus, struct conn *conn)
 	if (link->is_paused ? is_ending : (events & CONN_READABLE) != 0)
 		read_link(bus, link, is_ending);
 	if (is_ending && is_live(link)) {
-		gate_on_end(bus->of.gate, &link->gate);
+		if (link->gate.stage == GATE_INTRODUCED && !has_twin(bus, link))
+			gate_on_end(bus->of.gate, &link->gate);
 		link_fail(bus, link, BUS_END_PEER);
 	}
 }
@@ -761,15 +777,22 @@ bus_close(struct bus *bus, bus_link id)
 bool
 bus_link_facts(void *bus_owner, bus_link id, struct link_facts *out)
 {
-	const struct link *link = link_find(bus_owner, id);
+	struct bus *bus = bus_owner;
+	struct link *link = link_find(bus, id);
 	if (link == NULL)
 		return false;
+	uint32_t unsent = link->conn != NULL ? conn_unsent(link->conn) : 0;
+	if (unsent < link->unsent && link->unsent > OUTBOX_WINDOW)
+		link->left_us = bus->now_us;
+	link->unsent = unsent;
 	*out = (struct link_facts){.created_ms = link->created_us / 1000,
+				   .arrived_ms = link->arrived_us / 1000,
+				   .left_ms = link->left_us / 1000,
 				   .buffer_used = link->messages.bytes,
 				   .buffer_allocated = link->messages.bytes};
 	if (link->conn == NULL)
 		return link->resolves;
-	out->waits_to_send = conn_unsent(link->conn) > 0;
+	out->waits_to_send = unsent > 0;
 	out->buffer_used += conn_queued(link->conn);
 	out->buffer_allocated += conn_queue_memory(link->conn);
 	return true;

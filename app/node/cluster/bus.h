@@ -107,7 +107,7 @@ struct bus_options {
 
 /* Returns NULL if there is no memory. options is copied; its stack, allocator and gate must
  * outlive the bus. */
-struct bus *bus_create(const struct bus_options *options);
+[[nodiscard]] struct bus *bus_create(const struct bus_options *options);
 /* Frees the bus, which may be NULL. It does not close connections: they end with the stack. */
 void bus_destroy(struct bus *bus);
 /* Handles all events of the stack and reports them with on_event. An event and its message are

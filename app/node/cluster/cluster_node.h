@@ -37,8 +37,8 @@ struct reply_cache;
 struct clock;
 struct cluster_node;
 struct idle;
-struct node_logins;
 struct peers;
+struct server_group;
 struct text;
 
 #define CLUSTER_NODE_ERROR_MAX 256
@@ -90,6 +90,9 @@ struct cluster_node_options {
 	/* The kernel chooses among the machine's addresses, so the bus shows ours (RULES.md
 	 * "Own address"). */
 	bool learns_address;
+	/* Our host name in replica-set, which the node finds by itself. It is the default of
+	 * cluster-announce-hostname, so that the other members know which name is ours. */
+	char listed_name[SET_HOST_MAX];
 	const struct config *config; /* read at every step */
 	const struct clock *clock;
 	struct stack *stack; /* listens on the bus port */
@@ -97,7 +100,7 @@ struct cluster_node_options {
 	struct bus_guest guest;
 	struct repl_facts *facts;
 	struct peers *peers; /* is kept up to date; may be NULL */
-	struct node_logins *logins;
+	struct server_group *group;
 	struct cluster_hooks hooks;
 	uint64_t seed;
 	struct notice_token token;
@@ -108,8 +111,8 @@ struct cluster_node_options {
 /* Reads and locks nodes.conf. Returns NULL with a line for the operator in error if that fails.
  * Call it on the main lcore, before any other runs. What options points to must outlive the
  * node. */
-struct cluster_node *cluster_node_create(const struct cluster_node_options *options,
-					 char error[CLUSTER_NODE_ERROR_MAX]);
+[[nodiscard]] struct cluster_node *cluster_node_create(const struct cluster_node_options *options,
+						       char error[CLUSTER_NODE_ERROR_MAX]);
 /* Writes what nodes.conf still lacks, waits for the disk, and frees the node. It may be NULL. */
 void cluster_node_destroy(struct cluster_node *node);
 /* Queues the last frames, when the data lcores have stopped. */
@@ -117,10 +120,9 @@ void cluster_node_stop(struct cluster_node *node);
 /* Call this after the last turn. cluster_node_destroy() then writes the note into nodes.conf,
  * or that of a primary without sync-replication (cluster/election/last_run.h). */
 void cluster_node_leave_note(struct cluster_node *node, struct sync_note note);
-/* These return the slot table, which any lcore may read until the node is destroyed. The writable
- * one is for replication, which changes bits of its mode. */
-const struct slot_table *cluster_node_slots(const struct cluster_node *node);
-struct slot_table *cluster_node_slots_writable(struct cluster_node *node);
+/* Returns the slot table, which any lcore may read until the node is destroyed. Replication also
+ * changes bits of its mode. */
+struct slot_table *cluster_node_slots(const struct cluster_node *node);
 /* Returns the cached CLUSTER replies, which data lcores answer with. */
 const struct reply_cache *cluster_node_reply_cache(const struct cluster_node *node);
 
@@ -170,6 +172,8 @@ void cluster_node_replicated(struct cluster_node *node, const struct span *argv,
 			     struct resp_writer *w);
 /* Reports that a full sync from our primary has ended. */
 void cluster_node_resynced(struct cluster_node *node);
+/* Reports where the listed name of the node with this index leads (handshake_follow_name()). */
+void cluster_node_moved(struct cluster_node *node, uint32_t index, const char *ip, uint16_t port);
 /* Opens the slots that a Valkey primary's snapshot lists, as "slot>id," or "slot<id,". Replies go
  * to w. */
 void cluster_node_take_open_slots(struct cluster_node *node, struct span list,
@@ -183,7 +187,8 @@ void cluster_node_replicate_import(struct cluster_node *node, uint16_t slot);
 bool cluster_node_is_primary(const struct cluster_node *node);
 /* This is restart_may_get_copy(). */
 bool cluster_node_may_get_copy(const struct cluster_node *node);
-/* Returns whether the node must exit: a save has failed under cluster-config-save-behavior sync. */
+/* Returns whether the node must exit: it is a copy of a running node, or a save has failed under
+ * cluster-config-save-behavior sync. */
 bool cluster_node_must_exit(const struct cluster_node *node);
 /* Reports that the RDB file was loaded at start, with the number of keys in each slot. */
 void cluster_node_loaded(struct cluster_node *node, const uint32_t *slot_keys);

@@ -91,7 +91,8 @@ struct cluster_node {
 	unsigned outages;        /* set of enum outage, as of this turn */
 	uint64_t stalled_ms;     /* since when a data lcore is stalled; 0: none is */
 	bool stall_logged;
-	bool put_off; /* the last command left something to the next step */
+	bool was_held; /* knock_holds(), as effects_follow_knock() saw it last */
+	bool put_off;  /* the last command left something to the next step */
 	/* The state that our data will have after the pending change of role. */
 	struct dataset dataset_asked;
 	const uint32_t *loaded_keys; /* key counts during CLUSTER_LOADED; else NULL */
@@ -132,6 +133,13 @@ bool set_folder_fits(const struct cluster_node *node, char error[CLUSTER_NODE_ER
 bool set_folder_record(struct cluster_node *node);
 /* Records the addresses after a CONFIG SET, and lets the next step save them. */
 void set_folder_follow_config(struct cluster_node *node);
+/* knock.c. Begins the search for an original, after nodes.conf was read. Returns false, with the
+ * reason in error, if the file is marked as a copy. */
+bool knock_begin(struct cluster_node *node, char error[CLUSTER_NODE_ERROR_MAX]);
+void knock_turn(struct cluster_node *node);
+/* These return whether an original may run, and whether one does, so that this node must end. */
+bool knock_holds(const struct cluster_node *node);
+bool knock_has_found(const struct cluster_node *node);
 /* hold.c. Call it after a turn's steps, before their beats leave. */
 void hold_turn(struct cluster_node *node);
 /* effects.c. Carries out the effects of the last step. */
@@ -144,6 +152,8 @@ void effects_publish(struct cluster_node *node);
 void effects_begin(struct cluster_node *node);
 /* Gives the data lcores other nodes' ports anew, if tls-cluster or tls-replication has changed. */
 void effects_follow_tls(struct cluster_node *node);
+/* Tells the data lcores our primary's address only while knock_holds() is false. */
+void effects_follow_knock(struct cluster_node *node);
 /* Carries out the deferred effects that waited for the save with this number. */
 void effects_release(struct cluster_node *node, uint64_t number);
 /*

@@ -3,6 +3,7 @@
 #include <stdio.h>
 #include <string.h>
 
+#include "app/db/config/set_settings.h"
 #include "app/node/cluster/cluster_node_state.h"
 #include "proto/base/address.h"
 #include "proto/base/crc64.h"
@@ -28,19 +29,21 @@ static void
 announce(const struct cluster_node_options *of, struct cluster_config *out)
 {
 	const struct config *config = of->config;
-	uint16_t plain = announced(config->cluster_announce_port, config->port);
-	uint16_t tls = announced(config->cluster_announce_tls_port, config->tls_port);
+	uint16_t plain = announced(config_announced_port(config, false), config->port);
+	uint16_t tls = announced(config_announced_port(config, true), config->tls_port);
 	out->tls_bus = config->tls_cluster;
 	out->port = config->tls_cluster ? tls : plain;
 	out->pport = config->tls_cluster ? plain : tls;
 	out->cport = announced(config->cluster_announce_bus_port, of->bus_port);
-	if (config->cluster_announce_ip[0] != '\0')
+	if (config_announced_ip(config)[0] != '\0')
 		snprintf(out->ip, sizeof(out->ip), "%.*s", BUS_IP_LEN - 1,
-			 config->cluster_announce_ip);
+			 config_announced_ip(config));
 	else if (!of->learns_address && !networks_have_both(&config->networks))
 		address_text(networks_main(&config->networks), out->ip);
 	snprintf(out->zone, sizeof(out->zone), "%s", config->availability_zone);
-	snprintf(out->hostname, sizeof(out->hostname), "%s", config->cluster_announce_hostname);
+	snprintf(out->hostname, sizeof(out->hostname), "%s",
+		 config->cluster_announce_hostname[0] != '\0' ? config->cluster_announce_hostname
+							      : of->listed_name);
 	snprintf(out->nodename, sizeof(out->nodename), "%s",
 		 config->cluster_announce_human_nodename);
 }
@@ -62,13 +65,14 @@ cluster_settings(const struct cluster_node_options *of, struct cluster_config *o
 		.require_full_coverage = config->cluster_require_full_coverage,
 		.replica_no_failover = config->cluster_replica_no_failover == NO_FAILOVER_YES,
 		.no_failover_if_empty = config->cluster_replica_no_failover == NO_FAILOVER_IF_EMPTY,
-		.allow_reads_when_down = config->cluster_allow_reads_when_down,
 		.preferred_endpoint = endpoint_type(config->cluster_preferred_endpoint_type),
 		.sync_alone = config->min_sync_replicas == 0,
 		.sync_needs_both = config->min_sync_replicas == SYNC_SET_MAX,
 		.location = {crc64(0, config->availability_zone, strlen(config->availability_zone)),
 			     of->machine},
-		.priority = config->cluster_replica_priority,
+		.priority = config_priority(config),
+		.is_unlisted =
+			replica_set_exists(&config->replica_set) && !config->replica_announced,
 		.failback_ms = config->cluster_failback_s * UINT64_C(1000),
 		.sync_replication = config->sync_replication,
 		.sync_census = config->sync_census,

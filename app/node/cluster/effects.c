@@ -56,7 +56,7 @@ change_role(struct cluster_node *node, uint32_t primary, bool replica, bool same
 	role->shard_moves += !same_shard;
 	role->host[0] = '\0';
 	role->port = 0;
-	if (replica && view_has(node->cluster, primary)) {
+	if (replica && view_has(node->cluster, primary) && !node->was_held) {
 		const struct node *n = &node->cluster->nodes[primary];
 		memcpy(role->host, n->ip, sizeof(n->ip));
 		role->port = replication_port(node, n);
@@ -300,6 +300,7 @@ effects_begin(struct cluster_node *node)
 	const struct node *me = view_myself(node->cluster);
 	node->tls_cluster = node->of.config->tls_cluster;
 	node->tls_replication = node->of.config->tls_replication;
+	node->was_held = knock_holds(node);
 	effects_publish(node);
 	change_role(node, me->primary, node_is_replica(me), true);
 }
@@ -317,6 +318,15 @@ effects_follow_tls(struct cluster_node *node)
 	/* Otherwise a change of role waits for the disk, and will have the right port. */
 	if (node->followed != NODE_NONE && node->followed == view_myself(node->cluster)->primary)
 		change_role(node, node->followed, true, true);
+}
+
+void
+effects_follow_knock(struct cluster_node *node)
+{
+	const struct node *me = view_myself(node->cluster);
+	node->was_held = knock_holds(node);
+	if (node_is_replica(me) && !cluster_node_changes_role(node))
+		change_role(node, me->primary, true, true);
 }
 
 void

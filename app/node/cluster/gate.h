@@ -3,18 +3,21 @@
  *
  *     D                                A
  *     KNOCKED    ------ KNOCK ------>  ACCEPTED      stock answers PONG, and gets no PROOF
- *                <--- CHALLENGE -----  CHALLENGED
+ *                <--- CHALLENGE -----  CHALLENGED    signed with A's key
  *     INTRODUCED ------ PROOF ------>  PROVED
- *                -- ordinary frame ->  refused, or OPEN once the link belongs to a member
+ *                -- ordinary frame ->  refused, or OPEN once the link belongs to a peer
  *     OPEN       <- ordinary frame --
  *
- * Until it has checked the other end, neither reveals an id, and cluster/ sees no frame. The gate
- * reads the view, and changes it only by events. Used by the control lcore only.
+ * A node that has just started sends FIRST_PROOF instead, and is ASKED until HEARD_AT comes.
+ *
+ * Until it has checked the other end, neither sends an address or a password, and cluster/ sees no
+ * frame. The gate reads the view, and changes it only by events. Used by the control lcore only.
  */
 #pragma once
 #include <stdatomic.h>
 #include <stdint.h>
 
+#include "app/node/cluster/original.h"
 #include "app/node/cluster/signing.h"
 #include "cluster/cluster.h"
 
@@ -27,12 +30,15 @@ struct text;
 /* So many signatures are made or checked in one round. A check takes about 0.1 ms, and a node that
  * starts in a large cluster has a thousand to do. */
 #define GATE_SIGNATURES_MAX 4
+/* For so long after a peer's move, a cache of DNS may give its former address. */
+constexpr uint64_t GATE_STALE_NAME_MS = 60'000;
 
 enum gate_stage {
 	GATE_ACCEPTED,
 	GATE_CHALLENGED,
 	GATE_PROVED,
 	GATE_KNOCKED,
+	GATE_ASKED,
 	GATE_INTRODUCED,
 	GATE_OPEN,
 };
@@ -51,6 +57,7 @@ struct gate_link {
 	struct bus_key key;
 	uint8_t signature[BUS_SIGNATURE_SIZE];
 	bool has_login;   /* A: one of those in PROOF is valid */
+	bool sent_login;  /* A: PROOF had one */
 	bool is_for_meet; /* D: our operator has named this address */
 };
 
@@ -86,6 +93,9 @@ void gate_destroy(struct gate *gate); /* gate may be NULL */
  * changed, before the view is saved. After a failure no link can begin. */
 bool gate_follow_identity(struct gate *gate);
 
+/* Returns the search for our original, which the gate keeps. */
+struct original *gate_original(struct gate *gate);
+
 /* Begins a round of the bus. */
 void gate_begin_round(struct gate *gate, uint64_t now_ms);
 /* Returns whether the link's next frame must wait for a later round (GATE_SIGNATURES_MAX). */
@@ -94,7 +104,8 @@ struct gate_answer gate_on_connect(struct gate *gate, struct gate_link *link);
 /* Handles a valid frame. This may cause events, after which the cluster may have closed links. */
 struct gate_answer gate_on_frame(struct gate *gate, struct gate_link *link,
 				 const struct bus_msg *msg);
-/* Reports that the peer has ended a link. */
+/* Reports that the peer has ended a link, and that we have no other one to its bus. A node keeps
+ * one link from each peer, so it also closes the older of two that it has admitted. */
 void gate_on_end(struct gate *gate, const struct gate_link *link);
 
 /* Returns whether any machine is admitted without a password. */

@@ -21,6 +21,6 @@ struct node_label node_name(const struct cluster *c, uint32_t node);
 struct node_label node_label(const struct cluster *c, uint32_t node);
 /* Appends intro and the names of the nodes of our shard that do not answer, if there are any. */
 void node_names_of_silent(const struct cluster *c, const char *intro, struct text *t);
-/* Appends the member for which a restarted primary waits, and the command that ends the wait. */
+/* Appends the peer for which a restarted primary waits, and the command that ends the wait. */
 void node_describe_wait(const struct cluster *c, enum restart_wait wait, uint32_t node,
 			struct text *t);

@@ -25,7 +25,8 @@ notice_calls_update(struct cluster_node *node)
 	const struct cluster *c = node->cluster;
 	unsigned count = 0;
 	for (uint32_t i = 1; i < c->high && count < NOTICE_CALLS_MAX; i++)
-		if (c->nodes[i].in_use && c->nodes[i].quick_election && view_same_shard(c, 0, i))
+		if (c->nodes[i].in_use && c->nodes[i].kind == PEER_QUICK &&
+		    view_same_shard(c, 0, i))
 			count += bus_describe_call(node->bus, c->nodes[i].out,
 						   &node->notice_calls.at[count]);
 	node->notice_calls.count = count;

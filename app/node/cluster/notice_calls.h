@@ -1,4 +1,4 @@
-/* app/node/cluster/notice_calls.h - the keeper connects to the bus port of each member of the
+/* app/node/cluster/notice_calls.h - the keeper connects to the bus port of each node of the
  * shard, and sends the notice of the crash (app/net/tcp/notice_conn.h). That needs the kernel's
  * sockets, but unlike a reset (notice_socket.h) no capability at either end.
  */
@@ -8,12 +8,12 @@
 #include "cluster/detection/notice.h"
 #include "proto/base/address.h"
 
-#define NOTICE_CALLS_MAX 64u /* further members get only the reset */
+#define NOTICE_CALLS_MAX 64u /* further peers get only the reset */
 
 struct cluster_node;
 
 struct notice_call {
-	struct address own, peer; /* as on our link to that member */
+	struct address own, peer; /* as on our link to that peer */
 	uint16_t port;
 	int fd; /* the keeper's; negative if nothing is left to send */
 };
@@ -25,7 +25,7 @@ struct notice_calls {
 
 /* Returns the list, which lasts as long as the node. */
 struct notice_calls *notice_calls_of(struct cluster_node *node);
-/* Lists the members that run Pollis. The control lcore calls it whenever it sends a token. */
+/* Lists the peers that run Pollis. The control lcore calls it whenever it sends a token. */
 void notice_calls_update(struct cluster_node *node);
 
 /* The keeper calls these two, which take no lock and allocate nothing. */

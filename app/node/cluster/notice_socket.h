@@ -23,4 +23,4 @@ bool notice_socket_take(int fd, uint8_t notice[NOTICE_LEN]);
 
 /* Sends the peer of a kernel's TCP socket a reset with the notice, or returns false. The socket
  * stays as it is, so this can be repeated. It takes no lock and allocates nothing. */
-bool notice_socket_send(int tcp_fd, const uint8_t notice[NOTICE_LEN]);
+[[nodiscard]] bool notice_socket_send(int tcp_fd, const uint8_t notice[NOTICE_LEN]);

@@ -6,7 +6,8 @@
  *
  * A message is stored once for all its links, and gets its header when it leaves an outbox. That
  * happens in order, and only when the connection is about to run dry. So a heartbeat waits for at
- * most OUTBOX_WINDOW bytes and what one call has moved. Used by the control lcore only.
+ * most OUTBOX_WINDOW bytes and what one call has moved, which may be a whole message of any size.
+ * The detector therefore avoids such a link (RULES.md "Beats"). Used by the control lcore only.
  */
 #pragma once
 #include <stdatomic.h>
@@ -46,13 +47,14 @@ void outbox_init(struct outbox *box);
 /* Takes a heartbeat's header, so that the messages which it overtakes show no older state. */
 void outboxes_set_head(struct outboxes *all, const struct bus_head *head);
 /* Queues a copy of the frame at the connection. Returns false without memory. */
-bool outboxes_send(struct outboxes *all, struct conn *conn, struct span frame);
+[[nodiscard]] bool outboxes_send(struct outboxes *all, struct conn *conn, struct span frame);
 /* Frees some of the discarded messages. */
 void outboxes_sweep(struct outboxes *all);
 
 /* Returns a copy of a PUBLISH or PUBLISH_SHARD with one reference. Returns NULL without memory, or
  * if it is too long for the bus. */
-struct publication *publication_create(struct outboxes *all, const struct bus_msg *msg);
+[[nodiscard]] struct publication *publication_create(struct outboxes *all,
+						     const struct bus_msg *msg);
 /* Drops one reference. p may be NULL. */
 void publication_release(struct outboxes *all, struct publication *p);
 

@@ -1,7 +1,7 @@
 /* app/node/cluster/refusals.h - which refusals on the bus an operator should hear of, and how often
  * an address may try a password.
  *
- * While a node joins, members refuse each other until gossip has introduced them. So a refusal is
+ * While a node joins, nodes refuse each other until gossip has introduced them. So a refusal is
  * reported only if it ends a MEET, or if refusals of that address have gone on for the node
  * timeout. It is then reported at most once a minute.
  */

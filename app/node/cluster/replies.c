@@ -2,6 +2,7 @@
  * RESP3, and copied into memory of its exact size. */
 #include "app/node/cluster/replies.h"
 
+#include <stdcountof.h>
 #include <string.h>
 
 #include "app/db/store/allocator.h"
@@ -121,7 +122,7 @@ replies_age(struct replies *r, uint64_t now_ms)
 {
 	static const enum reply_cache_kind aging[] = {REPLY_CACHE_SHARDS, REPLY_CACHE_NODES,
 						      REPLY_CACHE_TLS_NODES};
-	for (unsigned i = 0; i < sizeof(aging) / sizeof(aging[0]); i++)
+	for (unsigned i = 0; i < countof(aging); i++)
 		if (now_ms >= r->made_ms[aging[i]] + REPLIES_AGE_MS)
 			reply_cache_invalidate(&r->reply_cache, aging[i]);
 }

@@ -94,7 +94,7 @@ load(struct cluster_node *node, char error[CLUSTER_NODE_ERROR_MAX])
 		log_warning("Unrecoverable error: corrupted cluster config file.");
 		return false;
 	}
-	if (!set_folder_fits(node, error))
+	if (!set_folder_fits(node, error) || !knock_begin(node, error))
 		return false;
 	node->save.dirty |= set_folder_record(node) && status == NODES_FILE_OK;
 	return take_key(node, status == NODES_FILE_EMPTY, error);
@@ -135,8 +135,8 @@ take_note(struct cluster_node *node, char error[CLUSTER_NODE_ERROR_MAX])
 	return job->job.result == 0;
 }
 
-/* Saves the count of restarts, since no later process may serve in the term of this one, and a new
- * key. A full disk does not prevent the start: both then go into the next save. */
+/* Saves the count of restarts, since no later process may serve in the generation of this one, and
+ * a new key. A full disk does not prevent the start: both then go into the next save. */
 static void
 save_start(struct cluster_node *node)
 {
@@ -311,7 +311,7 @@ landed(struct cluster_node *node)
 bool
 cluster_node_must_exit(const struct cluster_node *node)
 {
-	return node->save.fatal;
+	return node->save.fatal || knock_has_found(node);
 }
 
 bool

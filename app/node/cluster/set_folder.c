@@ -12,6 +12,7 @@
 #include <string.h>
 #include <strings.h>
 
+#include "app/db/config/set_settings.h"
 #include "app/node/cluster/cluster_node_state.h"
 #include "app/sys/process/bind.h"
 #include "app/sys/threads/resolver.h"
@@ -30,7 +31,8 @@ static bool
 has_port(const struct config *config, uint16_t port)
 {
 	return port == config->port || port == config->tls_port ||
-	       port == config->cluster_announce_port || port == config->cluster_announce_tls_port;
+	       port == config_announced_port(config, false) ||
+	       port == config_announced_port(config, true);
 }
 
 static enum owner
@@ -42,7 +44,7 @@ owner_of(const struct config *config, const char *host, uint16_t port)
 		return OWNER_UNKNOWN;
 	if (!has_port(config, port))
 		return OWNER_OTHER;
-	if (strcasecmp(host, config->cluster_announce_ip) == 0)
+	if (strcasecmp(host, config_announced_ip(config)) == 0)
 		return OWNER_SELF;
 	for (unsigned family = 0; family < ADDRESS_FAMILIES && owner != OWNER_SELF; family++)
 		if (resolver_ask(host, family, &ip) == 0)
@@ -175,8 +177,13 @@ bool
 set_folder_record(struct cluster_node *node)
 {
 	bool has_changed = record_line(node);
-	return record_self(node->of.config, &node->cluster->set_note, is_new(node->cluster)) ||
-	       has_changed;
+	has_changed |=
+		record_self(node->of.config, &node->cluster->set_note, is_new(node->cluster));
+	const struct set_address self = recorded_self(&node->cluster->set_note);
+	if (replica_set_exists(&node->recorded_set) &&
+	    !address_parse(span_of(self.host), &(struct address){}))
+		memcpy(node->of.listed_name, self.host, sizeof(self.host));
+	return has_changed;
 }
 
 void

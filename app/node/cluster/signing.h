@@ -15,16 +15,20 @@ struct signer { /* all zero: it has no key */
 bool signer_set(struct signer *signer, const struct bus_key *secret);
 void signer_free(struct signer *signer);
 
-/* What the two ends of a link have told each other. */
-struct exchange {
-	struct node_id knock; /* the sender of KNOCK */
-	struct bus_challenge challenge;
-};
-
 struct bus_place { /* where a node accepts links */
 	struct address address;
 	uint16_t port;
 };
+
+/* What the two ends of a link have told each other. */
+struct exchange {
+	struct node_id knock;     /* the sender of KNOCK */
+	struct bus_place dialled; /* as KNOCK says */
+	struct bus_challenge challenge;
+};
+
+/* The frame that carries a signature. One for either frame is never valid for the other. */
+enum signed_frame { SIGNED_CHALLENGE, SIGNED_PROOF };
 
 /* Fills in the two MACs of a challenge whose other fields are set. */
 bool signing_seal(struct exchange *e, const struct node_id *id, struct bus_place place);
@@ -33,7 +37,7 @@ bool signing_seal(struct exchange *e, const struct node_id *id, struct bus_place
 bool signing_is_sealed_by(const struct exchange *e, const struct node_id *id,
 			  const struct bus_place *place);
 
-bool signing_sign(const struct signer *signer, const struct exchange *e,
+bool signing_sign(const struct signer *signer, enum signed_frame frame, const struct exchange *e,
 		  uint8_t signature[BUS_SIGNATURE_SIZE]);
-bool signing_verify(const struct bus_key *key, const struct exchange *e,
+bool signing_verify(const struct bus_key *key, enum signed_frame frame, const struct exchange *e,
 		    const uint8_t signature[BUS_SIGNATURE_SIZE]);

@@ -247,7 +247,7 @@ static uint64_t
 acknowledged_offset(const struct keeper_steps *a)
 {
 	uint64_t end = stream_end(&a->repl->stream);
-	if (a->repl->owes_history)
+	if (group_has(a->repl->group, STOP_OWES_HISTORY))
 		return end;
 	uint64_t offset = a->repl->second_offset > 0 ? a->repl->second_offset - 1 : 0;
 	for (const struct lcore_conns *l = a->lcores; l < a->lcores + a->lcore_count; l++) {
@@ -264,7 +264,7 @@ acknowledged_offset(const struct keeper_steps *a)
 static void
 write_notice(struct keeper_steps *a)
 {
-	bool is_primary = a->repl->role == REPL_PRIMARY;
+	bool is_primary = !node_follows(a->repl->group);
 	struct notice notice = notice_sign(&a->token, repl_id_digest(a->repl),
 					   is_primary ? acknowledged_offset(a) : 0);
 	notice_encode(&notice, a->final.notice);

@@ -59,7 +59,7 @@ open_stream(struct last_stream *s, const struct replica *r, struct socket_table 
 		return false;
 	s->bytes = tail_bytes_of(s->carrier);
 	s->moved_at_us = now_us;
-	if (s->carrier == r->client->conn && r->has_shift && repl->role == REPL_PRIMARY)
+	if (s->carrier == r->client->conn && r->has_shift && !node_follows(repl->group))
 		add_backlog(&s->bytes, repl, r);
 	if (conn_is_kernel(s->carrier))
 		return sockets != NULL && open_socket(s, sockets);

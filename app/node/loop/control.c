@@ -10,20 +10,18 @@
 #include "app/node/loop/control.h"
 
 #include <errno.h>
-#include <pthread.h>
 #include <signal.h>
+#include <stdcountof.h>
 #include <sys/resource.h>
 #include <sys/signalfd.h>
 #include <unistd.h>
 
 #include <rte_errno.h>
-#include <rte_lcore.h>
 #include <rte_malloc.h>
 #include <rte_mempool.h>
 
 #include "app/data/stream/stream_memory.h"
 #include "app/db/config/proc_title.h"
-#include "app/db/exec/node_role.h"
 #include "app/net/port/port.h"
 #include "app/node/loop/data.h"
 #include "app/node/loop/node.h"
@@ -54,7 +52,7 @@ void
 control_signals_ignore(void)
 {
 	static const int survived[] = {SIGHUP, SIGPIPE, SIGXFSZ, SIGALRM, SIGUSR2};
-	for (size_t i = 0; i < RTE_DIM(survived); i++)
+	for (size_t i = 0; i < countof(survived); i++)
 		signal(survived[i], SIG_IGN);
 }
 
@@ -105,7 +103,7 @@ read_signals(struct local_node *node, int fd)
 			continue;
 		}
 		bool interrupt = info.ssi_signo == SIGINT;
-		if (interrupt && atomic_load(&node->group.shutting_down)) {
+		if (interrupt && group_has(&node->group, STOP_SHUTDOWN)) {
 			log_warning("You insist... exiting now.");
 			node->shutdown_abandoned |= !node->stopping;
 			stop(node);
@@ -226,8 +224,8 @@ end_loading(struct local_node *node)
 static void
 check_damage(struct local_node *node)
 {
-	if (node->stopping || !atomic_load(&node->repl->facts->files_damaged) ||
-	    (atomic_load(&node->group.closed) & GROUP_LOADING) != 0)
+	if (node->stopping || !group_has(&node->group, STOP_DAMAGED) ||
+	    !stops_allow(stops_written(&node->group), ACTION_USE_KEYS))
 		return;
 	if (node->cluster != NULL ? cluster_node_may_get_copy(node->cluster)
 				  : node->config->replicaof_port != 0)

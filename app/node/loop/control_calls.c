@@ -3,6 +3,7 @@
 #include "app/node/loop/control_calls.h"
 
 #include <inttypes.h>
+#include <stdcountof.h>
 #include <string.h>
 
 #include <rte_malloc.h>
@@ -67,19 +68,14 @@ post(struct control_calls *o, unsigned to, enum mail_kind kind, uint64_t a, uint
 	}
 }
 
-static void
-post_all(struct control_calls *o, enum mail_kind kind, uint64_t a, uint64_t b)
-{
-	for (unsigned i = 0; i < o->data_count; i++)
-		post(o, i + 1, kind, a, b);
-}
-
 /* ---- hooks of the cluster node ---- */
 
 static void
 hook_quiesce(void *owner, uint64_t number)
 {
-	post_all(owner, MAIL_QUIESCE, number, 0);
+	struct control_calls *o = owner;
+	for (unsigned i = 0; i < o->data_count; i++)
+		post(o, i + 1, MAIL_QUIESCE, number, 0);
 }
 
 static void
@@ -97,7 +93,8 @@ static void
 hook_pause(void *owner, uint64_t until_ms)
 {
 	struct control_calls *o = owner;
-	uint64_t before = atomic_load_explicit(&o->facts->paused_until_us, memory_order_relaxed);
+	uint64_t before =
+		atomic_load_explicit(&o->repl->group->failover_until_us, memory_order_relaxed);
 	uint64_t until_us = until_ms * 1000;
 	if (until_ms == 0) {
 		post(o, 1, MAIL_RESUME, before, 0);
@@ -105,7 +102,7 @@ hook_pause(void *owner, uint64_t until_ms)
 	}
 	until_us +=
 		until_us == before; /* unlike the last pause, whose MAIL_RESUME may be under way */
-	atomic_store_explicit(&o->facts->paused_until_us, until_us, memory_order_release);
+	atomic_store_explicit(&o->repl->group->failover_until_us, until_us, memory_order_release);
 }
 
 static void
@@ -141,7 +138,7 @@ hook_login_failed(void *owner, struct span user, const char *address, const char
 	const struct span argv[] = {user, span_of(address), span_of(local_address)};
 	if (mail_is_backed_up(o->mailboxes, 0, 1))
 		return;
-	struct cluster_words *words = cluster_words_copy(argv, RTE_DIM(argv));
+	struct cluster_words *words = cluster_words_copy(argv, countof(argv));
 	if (words != NULL && !mail_send(o->mailboxes, 0, 1, MAIL_LOGIN_FAILED, (uintptr_t)words, 0))
 		rte_free(words);
 }
@@ -172,7 +169,7 @@ hook_outages(void *owner, uint64_t now_ms, uint64_t stall_ms)
 			outages |= OUTAGE_STALLED;
 	if (o->hangs)
 		outages |= OUTAGE_HANG;
-	if ((atomic_load(&o->repl->group->closed) & GROUP_LOADING) != 0)
+	if (group_has(o->repl->group, STOP_LOADING_FILE))
 		outages |= OUTAGE_LOADING;
 	if (atomic_load(&o->repl->persist->shutdown.event) % SHUTDOWN_EVENT_COUNT ==
 	    SHUTDOWN_EVENT_SAVING)
@@ -210,7 +207,7 @@ hook_inbox_is_full(void *owner)
 	const struct control_calls *o = owner;
 	uint64_t unread = messages_unread(&o->messages, INBOX_OF_BUS);
 	return unread >= INBOX_BYTES_MAX &&
-	       (atomic_load(&o->repl->group->closed) < GROUP_BUSY || unread >= o->busy_inbox_max);
+	       (!group_has(o->repl->group, STOP_BUSY) || unread >= o->busy_inbox_max);
 }
 
 static uint64_t
@@ -240,7 +237,7 @@ hook_feeds(void *owner, uint32_t node, uint64_t since_us)
 	const struct control_calls *o = owner;
 	for (unsigned i = 0; i < REPL_REPLICAS_MAX; i++) {
 		const struct replica_entry *e = &o->repl->replicas[i];
-		uint8_t state = atomic_load(&e->state);
+		enum replica_state state = atomic_load(&e->state);
 		if (state != REPLICA_FREE && atomic_load(&e->peer) == node &&
 		    (state != REPLICA_ONLINE || atomic_load(&e->acked_at_us) >= since_us))
 			return true;
@@ -414,7 +411,7 @@ run_init(struct control_calls *o, struct control_call *control_call, struct resp
 	enum set_init outcome = set_join_init(&o->join, w);
 	if (outcome == SET_INIT_DONE)
 		control_call->after = cluster_node_command(
-			o->cluster, &(struct cluster_call){.argv = argv, .argc = RTE_DIM(argv)}, w);
+			o->cluster, &(struct cluster_call){.argv = argv, .argc = countof(argv)}, w);
 	return outcome == SET_INIT_WAITS ? PROGRESS_NEEDS_SURVEY : PROGRESS_DONE;
 }
 
@@ -511,7 +508,8 @@ resume_replicated(struct control_calls *o, uint64_t now_us)
 {
 	struct control_call_list all = STAILQ_HEAD_INITIALIZER(all);
 	struct control_call *control_call;
-	bool paused = repl_facts_paused(o->facts, now_us); /* nothing reaches the replicas then */
+	/* Nothing reaches the replicas during a failover. */
+	bool paused = now_us < atomic_load(&o->repl->group->failover_until_us);
 	STAILQ_CONCAT(&all, &o->replicating);
 	while ((control_call = STAILQ_FIRST(&all)) != NULL) {
 		struct setslot_wait *wait = &control_call->setslot;

@@ -9,8 +9,6 @@
 #include "app/data/repl/stream_cluster.h"
 #include "app/db/exec/databases.h"
 #include "app/db/exec/locks.h"
-#include "app/db/exec/node_role.h"
-#include "app/node/cluster/cluster_node.h"
 #include "app/node/loop/data.h"
 #include "app/sys/threads/ipc/cluster_words.h"
 
@@ -57,8 +55,8 @@ static bool
 lead_is_unsure(const struct data_lcore *d)
 {
 	const struct repl *repl = d->repl.node;
-	return !is_replica(d) && (repl->persist->load.under_way || repl_lead_is_unsure(repl) ||
-				  !repl_facts_role_is_settled(repl->facts));
+	return !is_replica(d) &&
+	       (!server_allows(d->server, ACTION_LEAD) || !repl_facts_role_is_settled(repl->facts));
 }
 
 static bool
@@ -168,14 +166,13 @@ bool
 control_requests_acked(const struct data_lcore *d)
 {
 	const struct control_requests *r = &d->control_requests;
-	return r->setslot_number != 0 && !repl_writes_paused(&d->repl) &&
+	return r->setslot_number != 0 && !stops_delay(server_stops(d->server), ACTION_APPEND) &&
 	       !repl_setslot_is_awaited(d->repl.node, r->setslot_offset);
 }
 
 bool
-control_requests_mail(struct data_lcore *d, const struct mail *mail, uint64_t now_us)
+control_requests_mail(struct data_lcore *d, const struct mail *mail, uint64_t)
 {
-	(void)now_us;
 	if (mail->kind == MAIL_QUIESCE) {
 		d->control_requests.quiesce_asked = mail->a;
 		d->control_requests.quiesce_turns = 0;

@@ -1,7 +1,6 @@
 /* app/node/loop/hangs.c - asks each thread that the service depends on for its progress. */
 #include "app/node/loop/hangs.h"
 
-#include "app/db/exec/node_role.h"
 #include "app/net/port/xdp/xdp.h"
 #include "app/node/loop/node.h"
 #include "app/node/requests/cork.h"

@@ -130,6 +130,10 @@ open_tables(struct local_node *node)
 
 /* ---- TCP ports ---- */
 
+/* The sentinel port needs no login, and its budget does not count the replies that the kernel holds
+ * for clients that never read. The kernel doubles this. */
+constexpr int SENTINEL_SEND_BUFFER = 8 << 10;
+
 /* Where one lcore has to listen. */
 struct wanted {
 	struct socket_table *sockets;
@@ -206,10 +210,13 @@ open_listener(const struct config *config, const struct wanted *wanted, struct s
 	bool may_come = word->may_be_missing ||
 			address_equal(l->address, networks_own(&config->networks, l->address));
 	union socket_address at = socket_address_of(l->address, l->port, sockets->interface);
+	bool is_sentinel = l->port == config_sentinel_port(config);
 	const struct tcp_listen_options options = {.backlog = (int)config->tcp_backlog,
 						   .may_be_missing = may_come,
 						   .keepalive_s = sockets->settings.keepalive_s,
-						   .mark = config->socket_mark_id};
+						   .mark = config->socket_mark_id,
+						   .send_buffer =
+							   is_sentinel ? SENTINEL_SEND_BUFFER : 0};
 	l->fd = tcp_socket_listen(&at, options);
 	if (l->fd == -EAFNOSUPPORT || (l->fd == -EADDRNOTAVAIL && word->optional))
 		return 0;

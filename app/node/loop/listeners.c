@@ -64,15 +64,17 @@ listeners_await_files(void *data_lcore, const struct call *call)
 	if (!config_copy(&changed, config))
 		return false;
 	bool is_valid = true;
-	for (uint32_t i = 2; is_valid && (i = next_tls_name(config, call, i, &name)) != 0; i += 2)
+	unsigned steps = 0;
+	for (uint32_t i = 2; is_valid && (i = next_tls_name(config, call, i, &name)) != 0; i += 2) {
 		is_valid = config_set_bytes(&changed, name, call->argv[i + 1], false, error) ==
 			   CONFIG_OK;
+		steps |= config_steps(call->argv[i]);
+	}
 	/* A command is counted when it begins to run. */
 	const struct tls_asker asker = {call->session->id, call->session->commands + 1,
-					config->tls_version};
+					d->node->listeners.tls_version};
 	const struct tls_source source = source_of(&changed);
-	bool waits = is_valid && changed.tls_version != config->tls_version &&
-		     config_uses_tls(&changed) &&
+	bool waits = is_valid && (steps & APPLY_TLS) && config_uses_tls(&changed) &&
 		     tls_preload_waits(preload, &asker, &source, server_now_us(d->server));
 	config_free(&changed);
 	return waits;
@@ -200,11 +202,12 @@ move_listeners(struct data_lcore *d, const struct config *from, const struct con
 /* Does the steps of CONFIG SET that can fail. Returns NULL, or the reply. */
 static const char *
 try_change(struct data_lcore *d, const struct session *session, const struct config *changed,
-	   const struct bind_list *bind)
+	   unsigned steps, const struct bind_list *bind)
 {
 	struct local_node *node = d->node;
 	const struct config *config = server_config(d->server);
-	const struct tls_asker asker = {session->id, session->commands, config->tls_version};
+	const struct tls_asker asker = {session->id, session->commands,
+					node->listeners.tls_version};
 	char error[TLS_ERROR_MAX], port_error[PORT_ERROR_MAX];
 	uint16_t ports[CONFIG_PORTS_MAX];
 	const char *why = refuse_ports(&node->wire.owners, changed);
@@ -217,7 +220,7 @@ try_change(struct data_lcore *d, const struct session *session, const struct con
 		return ERROR_PORT;
 	}
 	why = move_listeners(d, config, changed, bind);
-	if (why == NULL && changed->tls_version != config->tls_version &&
+	if (why == NULL && (steps & APPLY_TLS) &&
 	    !configure_tls(&node->listeners, &asker, changed, error)) {
 		notes_add(&d->notes, NOTE_WARNING, "%s", error);
 		why = "Unable to update TLS configuration. Check server logs.";
@@ -304,10 +307,10 @@ warn_of_tuning(struct data_lcore *d, const struct config *from, const struct con
 			notes_add(&d->notes, NOTE_WARNING, "%s", text);
 }
 
-const char *
-listeners_reconfigure(void *data_lcore, const struct call *call, const struct config *changed)
+static const char *
+apply_change(struct data_lcore *d, const struct session *session, const struct config *changed,
+	     unsigned steps)
 {
-	struct data_lcore *d = data_lcore;
 	struct local_node *node = d->node;
 	const struct config *config = server_config(d->server);
 	char bind_text[CONFIG_WARNING_MAX];
@@ -317,9 +320,10 @@ listeners_reconfigure(void *data_lcore, const struct call *call, const struct co
 		notes_add(&d->notes, NOTE_WARNING, "%s", bind_text);
 		return ERROR_BIND;
 	}
-	const char *why = try_change(d, call->session, changed, &bind);
+	const char *why = try_change(d, session, changed, steps, &bind);
 	if (why != NULL)
 		return why;
+	node->listeners.tls_version += (steps & APPLY_TLS) != 0;
 	kernel_ports_keep_bind(&node->listeners.kernel, &bind);
 	if (!kernel_ports_configure(node, config, changed, bind_text, sizeof(bind_text)))
 		notes_add(&d->notes, NOTE_WARNING, "%s", bind_text);
@@ -329,9 +333,23 @@ listeners_reconfigure(void *data_lcore, const struct call *call, const struct co
 		bind_client_ports(node, changed, &bind);
 	close_client_ports(node, config);
 	open_client_ports(node, changed);
+	for (unsigned i = 0; i < node->data_count; i++)
+		stack_set_keepalive(node->data[i]->stack, changed->tcp_keepalive_s);
 	record_new_ports(node, config, changed);
-	warn_of_tuning(d, config, changed);
 	return NULL;
+}
+
+const char *
+listeners_reconfigure(void *data_lcore, const struct call *call, const struct config *changed,
+		      unsigned steps)
+{
+	struct data_lcore *d = data_lcore;
+	const char *why = nullptr;
+	if (steps & (APPLY_LISTENERS | APPLY_TLS))
+		why = apply_change(d, call->session, changed, steps);
+	if (why == nullptr)
+		warn_of_tuning(d, server_config(d->server), changed);
+	return why;
 }
 
 void

@@ -20,6 +20,7 @@ struct text;
 struct listeners {
 	struct tls_context tls_context;
 	struct tls_preload preload;
+	uint32_t tls_version;             /* counts the CONFIG SET commands that have applied TLS */
 	struct tls *tls[MAIL_LCORES_MAX]; /* by lcore; NULL: it has no stack */
 	struct allocator bus_allocator;
 	struct kernel_ports kernel;
@@ -37,7 +38,7 @@ bool listeners_check(const struct config *config, char *error, size_t size);
 /* This is lcore_hooks.reconfigure. The data lcores wait while it resolves the names in bind,
  * and reads files of TLS for which the call has not waited. */
 const char *listeners_reconfigure(void *data_lcore, const struct call *call,
-				  const struct config *changed);
+				  const struct config *changed, unsigned steps);
 /* This is lcore_hooks.awaits_files. */
 bool listeners_await_files(void *data_lcore, const struct call *call);
 /* Applies bind and tls-cluster to the control lcore's ports. It calls this after CONFIG SET. */

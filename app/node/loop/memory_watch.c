@@ -9,7 +9,6 @@
 
 #include <rte_eal.h>
 
-#include "app/data/repl/repl.h"
 #include "app/net/port/lazy_pool.h"
 #include "app/node/loop/node.h"
 #include "app/sys/memory/arena.h"

@@ -150,7 +150,7 @@ call_replication(void *repl_lcore, struct call *call, struct resp_writer *w)
 
 /* CONFIG SET dir opens the folder anew, because the same name may lead to another one by now. */
 static const char *
-reconfigure(void *data_lcore, const struct call *call, const struct config *changed)
+reconfigure(void *data_lcore, const struct call *call, const struct config *changed, unsigned steps)
 {
 	const struct config *config = server_config(((struct data_lcore *)data_lcore)->server);
 	char path[CONFIG_TEXT_MAX];
@@ -158,7 +158,7 @@ reconfigure(void *data_lcore, const struct call *call, const struct config *chan
 	while (i < call->argc && !span_is(call->argv[i], "dir"))
 		i += 2;
 	if (i >= call->argc)
-		return listeners_reconfigure(data_lcore, call, changed);
+		return listeners_reconfigure(data_lcore, call, changed, steps);
 	snprintf(path, sizeof(path), "%.*s", (int)call->argv[i + 1].len,
 		 (const char *)call->argv[i + 1].at);
 	int fd = folder_find(path);
@@ -169,7 +169,7 @@ reconfigure(void *data_lcore, const struct call *call, const struct config *chan
 	const char *why =
 		is_replaced && config->appendonly
 			? "another folder has the name of dir now: set appendonly no first"
-			: listeners_reconfigure(data_lcore, call, changed);
+			: listeners_reconfigure(data_lcore, call, changed, steps);
 	if (why == NULL)
 		folder_hold(fd, changed->dir);
 	else
@@ -182,14 +182,14 @@ static const char *
 save_file(void *persist_lcore, enum save_how how, bool *later)
 {
 	const struct persist_lcore *l = persist_lcore;
-	return rdb_file_save(l->node->members[0], how, later);
+	return rdb_file_save(l->node->by_server[0], how, later);
 }
 
 static const char *
 ask_shutdown(void *persist_lcore, unsigned words)
 {
 	const struct persist_lcore *l = persist_lcore;
-	return shutdown_ask(l->node->members[0], words);
+	return shutdown_ask(l->node->by_server[0], words);
 }
 
 static uint64_t
@@ -268,6 +268,7 @@ create_replication(struct local_node *node, char error[NODE_ERROR_MAX])
 	node->repl->group = &node->group;
 	node->repl->barrier = &node->barrier;
 	node->repl->facts = &node->repl_facts;
+	node->repl->clients = &node->clients;
 	node->repl->idles = node->data_idles;
 	node->repl->fences.idles = node->data_idles;
 	node->repl->control_idle = &node->control_idle;
@@ -411,7 +412,7 @@ create_server(struct local_node *node, struct data_lcore *d, char error[NODE_ERR
 		.now_us = clock_now_us(&node->clock),
 		.version = POLLIS_VERSION,
 		.group = &node->group,
-		.member = d->index - 1,
+		.number = d->index - 1,
 	};
 	memcpy(options.hash_secret, node->hash_secret, sizeof(options.hash_secret));
 	if (secret_fill(&options.seed, sizeof(options.seed)) < 0)
@@ -449,7 +450,7 @@ join_replication(struct local_node *node, struct data_lcore *d)
 					    .notes = &d->notes,
 					    .replication = &d->repl,
 					    .now_us = clock_now_us(&node->clock)};
-	node->persist->members[d->index - 1] = &d->persist;
+	node->persist->by_server[d->index - 1] = &d->persist;
 	d->repl = (struct repl_lcore){.node = node->repl,
 				      .persist = &d->persist,
 				      .self = d->index,
@@ -527,7 +528,7 @@ open_migration(struct local_node *node)
 	for (unsigned i = 0; i < node->data_count; i++) {
 		struct data_lcore *d = node->data[i];
 		d->migration = (struct migration_lcore){.node = node->migration, .repl = &d->repl};
-		node->migration->members[i] = &d->migration;
+		node->migration->by_server[i] = &d->migration;
 		d->serve.of.slot_migration = &d->migration;
 		server_hooks(d->server)->migration = (struct migration_hooks){
 			.owner = &d->migration,
@@ -562,9 +563,8 @@ create_sentinel(struct local_node *node)
 		.stack = node->control_stack,
 		.cluster = node->cluster,
 		.hooks = control_calls_hooks(&node->control_calls),
-		.logins = &node->group.logins,
+		.group = &node->group,
 		.lease_until_us = &node->repl->fences.lease_until_us,
-		.is_leaving = &node->group.shutting_down,
 		.hand_over = hand_over,
 		.repl = node->repl,
 	});
@@ -590,7 +590,7 @@ create_cluster(struct local_node *node, char error[NODE_ERROR_MAX])
 		.guest = {node->wire.owners.sentinel_port, pass_to_sentinel, node},
 		.facts = &node->repl_facts,
 		.peers = &node->migration->peers,
-		.logins = &node->group.logins,
+		.group = &node->group,
 		.hooks = control_calls_hooks(&node->control_calls),
 		.machine = machine_boot_digest(),
 		.now_us = clock_now_us(&node->clock),
@@ -608,7 +608,7 @@ create_cluster(struct local_node *node, char error[NODE_ERROR_MAX])
 	node->group.slots = cluster_node_slots(node->cluster);
 	node->group.sharded = config_is_sharded(node->config);
 	node->group.reply_cache = cluster_node_reply_cache(node->cluster);
-	node->repl->slots = cluster_node_slots_writable(node->cluster);
+	node->repl->slots = cluster_node_slots(node->cluster);
 	node->control_calls.repl = node->repl;
 	node->repl->clock = &node->clock;
 	node->repl->peers = options.peers;
@@ -652,7 +652,7 @@ static int
 open_file(struct local_node *node, char error[NODE_ERROR_MAX])
 {
 	struct persist *persist = node->persist;
-	struct persist_lcore *first = persist->members[0];
+	struct persist_lcore *first = persist->by_server[0];
 	persist->file.saved_at_s = server_unix_ms(first->server) / 1000;
 	sync_remove_stale_files(node->config->dir);
 	if (!rdb_load_open(first)) {
@@ -719,7 +719,7 @@ node_create(struct local_node *node, struct config *config, struct port *port,
 	if (rc == 0 && node->control_stack != NULL)
 		rc = create_cluster(node, error);
 	else if (rc == 0)
-		repl_follow(node->repl);
+		recall_begin(&node->data[0]->repl);
 	if (rc == 0 && owners.sentinel_port != 0)
 		rc = create_sentinel(node);
 	if (rc == 0)

@@ -69,7 +69,7 @@ struct local_node {
 	struct persist *persist;
 	struct slot_migration *migration; /* NULL: no cluster */
 	struct repl *repl;
-	/* key of the hash function, the same for every member of the group */
+	/* key of the hash function, the same for every server of the group */
 	uint8_t hash_secret[16];
 	_Atomic uint32_t clients;
 	struct stack *control_stack;  /* the cluster bus; NULL: no cluster */

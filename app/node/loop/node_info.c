@@ -5,7 +5,6 @@
 #include <sys/resource.h>
 #include <time.h>
 
-#include <rte_cycles.h>
 #include <rte_mempool.h>
 
 #include "app/data/persist/aof/aof.h"
@@ -271,13 +270,13 @@ refusal_lines(struct text *l, const struct server_group *group)
 	for (unsigned k = REFUSAL_NONE + 1; k < REFUSAL_COUNT; k++) {
 		uint64_t sum = 0;
 		for (unsigned i = 0; i < group->count; i++)
-			sum += counter_read(&server_refusals(group->members[i])->refused[k]);
+			sum += counter_read(&server_refusals(group->servers[i])->refused[k]);
 		text_add(l, "command_refused_%s:%lu\r\n", refusal_name((enum refusal)k), sum);
 	}
 	for (unsigned k = REDIRECT_NONE + 1; k < REDIRECT_COUNT; k++) {
 		uint64_t sum = 0;
 		for (unsigned i = 0; i < group->count; i++)
-			sum += counter_read(&server_refusals(group->members[i])->redirected[k]);
+			sum += counter_read(&server_refusals(group->servers[i])->redirected[k]);
 		text_add(l, "command_redirected_%s:%lu\r\n", redirect_name((enum redirect)k), sum);
 	}
 }

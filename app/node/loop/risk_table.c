@@ -2,13 +2,13 @@
 #include "app/node/loop/risk_table.h"
 
 #include <dirent.h>
+#include <stdcountof.h>
 #include <stdio.h>
 #include <string.h>
 #include <unistd.h>
 
 #include "app/db/config/set_settings.h"
 #include "app/db/exec/admit/refusal.h"
-#include "app/db/exec/node_role.h"
 #include "app/db/exec/text.h"
 #include "app/node/cluster/node_label.h"
 #include "app/node/loop/node.h"
@@ -48,7 +48,8 @@ is_nearly(uint64_t used, uint64_t limit)
 static bool
 is_replica(const struct risk_input *in)
 {
-	return node_acts_as_replica(group_mode(&in->node->group));
+	uint32_t mode = group_mode(&in->node->group);
+	return node_acts_as_replica(mode) && !(mode & SLOT_MODE_RECALLS);
 }
 
 /* A cluster primary without slots gets no writes. */
@@ -101,7 +102,7 @@ disk_failing(const struct risk_input *in, struct text *detail)
 		field = "aof_last_bgrewrite_status";
 	if (atomic_load(&in->node->group.save_failed))
 		field = "rdb_last_bgsave_status";
-	if (aof_has_failed(in->node->persist))
+	if (group_has(in->node->persist->group, STOP_AOF_FAILED))
 		field = "aof_last_write_status";
 	text_add(detail, "%s", field != NULL ? field : "");
 	return field != NULL;
@@ -141,7 +142,7 @@ memory_full(const struct risk_input *in, struct text *detail)
 	uint64_t refusals = 0, limit = in->config->maxmemory;
 	for (unsigned i = 0; i < group->count; i++)
 		refusals += counter_read(
-			&server_refusals(group->members[i])->refused[REFUSAL_NO_MEMORY]);
+			&server_refusals(group->servers[i])->refused[REFUSAL_NO_MEMORY]);
 	bool refuses =
 		rose_within(&in->history->memory_refusals, refusals, in->now_us, MEMORY_REFUSAL_US);
 	refuses |=
@@ -233,7 +234,7 @@ static bool
 files_kept(const struct risk_input *in, struct text *detail)
 {
 	struct risk_history *h = in->history;
-	unsigned occasion = 1 + 2 * atomic_load(&in->node->repl->facts->files_damaged) +
+	unsigned occasion = 1 + 2 * group_has(in->node->repl->group, STOP_DAMAGED) +
 			    4 * ((in->flags & RISK_FLAG_SLOTS_CHECKED) != 0) +
 			    8 * atomic_load(&in->node->persist->kept.count);
 	bool looks = occasion != h->files_occasion;
@@ -254,23 +255,23 @@ files_kept(const struct risk_input *in, struct text *detail)
 static bool
 loading(const struct risk_input *in, struct text *detail)
 {
-	(void)detail;
-	return (atomic_load(&in->node->group.closed) & GROUP_LOADING) != 0 && takes_writes(in);
+	uint32_t stops = group_stops(&in->node->group);
+	if (stops & STOP_RECALL)
+		text_add(detail, "it also waits for the newer data of its replicas");
+	return !stops_allow(stops, ACTION_USE_KEYS) && takes_writes(in);
 }
 
 /* ---- replication ---- */
 
 static bool
-writes_paused(const struct risk_input *in, struct text *detail)
+writes_paused(const struct risk_input *in, struct text *)
 {
-	(void)detail;
 	return (in->flags & RISK_FLAG_PAUSED) != 0 && takes_writes(in);
 }
 
 static bool
-replica_paused(const struct risk_input *in, struct text *detail)
+replica_paused(const struct risk_input *in, struct text *)
 {
-	(void)detail;
 	return (in->flags & RISK_FLAG_CLIENT_PAUSE) != 0 && is_replica(in);
 }
 
@@ -352,7 +353,7 @@ static bool
 cluster_down(const struct risk_input *in, struct text *detail)
 {
 	const struct cluster *c = in->cluster;
-	text_add(detail, "%s", health_reason_name((enum health_reason)c->health.reason));
+	text_add(detail, "%s", health_reason_name(c->health.reason));
 	return !c->health.ok && shard_wait(c) == SYNC_WAIT_NONE;
 }
 
@@ -462,9 +463,8 @@ failovers_repeat(const struct risk_input *in, struct text *detail)
 }
 
 static bool
-zone_quorum(const struct risk_input *in, struct text *detail)
+zone_quorum(const struct risk_input *in, struct text *)
 {
-	(void)detail;
 	return in->cluster->zones.critical > 0;
 }
 
@@ -498,7 +498,7 @@ members_without_key(const struct risk_input *in, struct text *detail)
 	for (uint32_t i = 1; i < c->high; i++) {
 		const struct node *n = &c->nodes[i];
 		if (!n->in_use || node_has(n, NODE_HANDSHAKE) ||
-		    n->credential.state != CREDENTIAL_PLAIN)
+		    n->credential.state == CREDENTIAL_UNKNOWN || credential_signs(&n->credential))
 			continue;
 		if (count++ == 0)
 			text_add(detail, "%s", node_label(c, i).text);
@@ -577,16 +577,14 @@ shard_stopped(const struct risk_input *in, struct text *detail)
 }
 
 static bool
-census_needed(const struct risk_input *in, struct text *detail)
+census_needed(const struct risk_input *in, struct text *)
 {
-	(void)detail;
 	return shard_wait(in->cluster) == SYNC_WAIT_CENSUS;
 }
 
 static bool
-takeover_needed(const struct risk_input *in, struct text *detail)
+takeover_needed(const struct risk_input *in, struct text *)
 {
-	(void)detail;
 	return shard_wait(in->cluster) == SYNC_WAIT_OPERATOR;
 }
 
@@ -611,9 +609,8 @@ roster_of_two(const struct risk_input *in)
 }
 
 static bool
-no_arbiter(const struct risk_input *in, struct text *detail)
+no_arbiter(const struct risk_input *in, struct text *)
 {
-	(void)detail;
 	const struct roster *roster = roster_of_two(in);
 	return roster != NULL && roster->tiebreak.number == 0;
 }
@@ -811,12 +808,12 @@ const struct risk risk_table[] = {
 	 "A setting makes the failover after a crash wait for cluster-node-timeout",
 	 "Run CONFIG SET cluster-quick-election yes, or restart the node without keeper-timeout 0."},
 	{"members_without_key", RISK_INFO, members_without_key, CLUSTER, 5, "PollisMembersWithoutKey", 3600,
-	 "Some members have no key, so the password does not protect the cluster bus",
-	 "Replace or upgrade the members that run Redis, Valkey or Pollis 0.4.0, and let only "
+	 "Some members do not prove a key on every link, so the password does not protect the cluster bus",
+	 "Replace or upgrade the members that run Redis, Valkey or Pollis 0.5.0, and let only "
 	 "cluster nodes reach the bus ports until then. Remove dead ones with CLUSTER FORGET."},
 };
 /* clang-format on */
 
-const unsigned risk_count = sizeof(risk_table) / sizeof(risk_table[0]);
+const unsigned risk_count = countof(risk_table);
 
 static_assert(sizeof(risk_table) <= RISKS_MAX * sizeof(risk_table[0]), "a bit for each risk");

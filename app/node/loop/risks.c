@@ -25,10 +25,9 @@ flags_of(const struct data_lcore *first)
 	const struct repl *repl = first->repl.node;
 	const struct persist *persist = first->persist.node;
 	unsigned flags = 0;
-	if (server_pause_level(first->server) != PAUSE_NONE ||
-	    repl->failover.state != FAILOVER_NONE)
+	if (stops_pause_name(server_stops(first->server)) != NULL)
 		flags |= RISK_FLAG_PAUSED;
-	if (server_now_us(first->server) < server_paused_until_us(first->server))
+	if (server_stops(first->server) & STOP_CLIENT_PAUSE)
 		flags |= RISK_FLAG_CLIENT_PAUSE;
 	if (persist->aof->rewrite.last_failed)
 		flags |= RISK_FLAG_REWRITE_FAILED;

@@ -4,11 +4,13 @@
 
 #include <stdio.h>
 #include <string.h>
+#include <strings.h>
 
 #include "app/data/repl/repl.h"
 #include "app/db/config/set_settings.h"
 #include "app/node/cluster/cluster_node.h"
 #include "app/sys/threads/log.h"
+#include "app/sys/threads/resolver.h"
 #include "cluster/core/view.h"
 #include "cluster/sync/witness.h"
 #include "proto/base/elapsed.h"
@@ -18,6 +20,12 @@
 
 /* ---- the view ---- */
 
+struct named_member {           /* the other node that announces a listed name */
+	uint32_t node;          /* 0: there is none, or others dial it by name anyway */
+	struct address address; /* none: another node has answered there */
+	bool is_linked;
+};
+
 struct look {
 	const struct set_join *join;
 	const struct node_id *wanted; /* may be NULL */
@@ -25,29 +33,50 @@ struct look {
 	bool was_released;       /* the roster no longer names the replaced node */
 	struct node_id replaced; /* a node that has lost its address to another; nobody: none */
 	uint64_t forgetters;     /* as surveyor.whom */
+	struct named_member named[SET_MEMBERS];
 };
 
 /* A guarded bus closes the link of a node that it does not know, after it has shown its own ID. One
- * without a password leaves the link open. */
+ * without a password leaves the link open, and answers. A slow or loading node does neither. */
 static bool
 has_forgotten_us(const struct cluster *c, const struct node *n, const struct config *config)
 {
 	bool is_there = (n->linked_ms != 0 && elapsed(n->linked_ms, c->now_ms) < FORGOTTEN_MS) ||
 			(n->out_up && config_primary_password(config).len == 0);
-	return is_there && n->in == 0 && elapsed(n->in_lost_ms, c->now_ms) > FORGOTTEN_MS;
+	return is_there && (!n->out_up || n->pong_on_out) && n->in == 0 &&
+	       elapsed(n->in_lost_ms, c->now_ms) > FORGOTTEN_MS;
+}
+
+/* A name that has got a new member also has the old one, until that is forgotten. */
+static void
+note_name(struct look *look, const struct node *n, uint32_t index)
+{
+	struct named_member found = {
+		.node = index,
+		.is_linked = n->out_up || (n->in != 0 && !node_has(n, NODE_PFAIL | NODE_FAIL))};
+	bool is_lost = node_has(n, NODE_NOADDR);
+	if (!is_lost && !address_parse(span_of(n->ip), &found.address))
+		return;
+	for (unsigned i = 0; i < SET_MEMBERS; i++) {
+		const struct set_address *listed = &look->join->config->replica_set.members[i];
+		bool has_port = is_lost || listed->port == n->port || listed->port == n->pport;
+		if (has_port && strcasecmp(listed->host, n->hostname) == 0 &&
+		    (look->named[i].node == 0 || !look->named[i].is_linked))
+			look->named[i] = found;
+	}
 }
 
 static void
-inspect(void *owner, const struct cluster *c, uint64_t failed_saves)
+inspect(void *owner, const struct cluster *c, uint64_t)
 {
 	struct look *look = owner;
-	(void)failed_saves;
 	look->is_new = node_is_primary(&c->nodes[0]) && !node_votes(&c->nodes[0]);
 	look->knows_wanted = look->wanted != NULL && view_find(c, look->wanted) != NODE_NONE;
 	for (uint32_t i = 1; i < c->high; i++) {
 		const struct node *n = &c->nodes[i];
 		if (!n->in_use || node_has(n, NODE_HANDSHAKE))
 			continue;
+		note_name(look, n, i);
 		if (node_has(n, NODE_NOADDR))
 			look->replaced = n->id;
 		else if (i < SURVEY_PEERS_MAX && has_forgotten_us(c, n, look->join->config))
@@ -94,6 +123,28 @@ meet(const struct set_join *join, const struct set_finding *finding, uint16_t cl
 				    span_of(address_text(finding->address, ip)), span_of(port),
 				    span_of(bus_port)};
 	run(join, argv, 5);
+}
+
+/* Returns whether it has given the member a new address. Each is tried only once, so that a member
+ * at whose address another node answers stays without one, and is forgotten. */
+static bool
+follow_name(struct set_join *join, unsigned place, const struct named_member *member)
+{
+	const struct set_address *listed = &join->config->replica_set.members[place];
+	struct address found;
+	char ip[ADDRESS_TEXT_MAX];
+	if (member->is_linked)
+		join->tried[place] = member->address;
+	if (member->node == 0 || member->is_linked ||
+	    resolver_lookup(span_of(listed->host), &found) != RESOLVE_DONE ||
+	    address_equal(found, join->tried[place]))
+		return false;
+	join->tried[place] = found;
+	if (address_equal(found, member->address))
+		return false;
+	log_notice("Looking for the member %s at %s", listed->host, address_text(found, ip));
+	cluster_node_moved(join->cluster, member->node, ip, listed->port);
+	return true;
 }
 
 /* ---- surveys ---- */
@@ -148,7 +199,7 @@ static bool
 has_lease(const struct set_join *join)
 {
 	return cluster_node_is_primary(join->cluster) &&
-	       !(atomic_load(&join->repl->group->closed) & GROUP_NO_SYNC_READS);
+	       !group_has(join->repl->group, STOP_NO_SYNC_READS);
 }
 
 /* A replica can miss its primary's FORGET if that primary crashes right afterwards. */
@@ -175,13 +226,19 @@ set_join_turn(struct set_join *join, uint64_t now_us)
 	struct look look = look_at_view(join, NULL);
 	if (set_state_of(join->repl->group) == SET_PRIMARY)
 		atomic_store(&join->repl->set.is_founding, false);
+	for (unsigned i = 0; i < SET_MEMBERS; i++)
+		if (follow_name(join, i, &look.named[i]))
+			return;
 	if (!node_id_is_nobody(&look.replaced) && may_forget(join, &look)) {
 		log_notice("Forgetting node %.*s, because another node answers at its address",
 			   NODE_ID_LEN, (const char *)look.replaced.bytes);
 		run_on_node(join, SPAN("FORGET"), &look.replaced);
 	}
-	if (look.is_new || look.forgetters != 0)
-		ask_survey(join, look.is_new ? SURVEY_EVERYBODY : look.forgetters);
+	/* A member that ends its silence may answer a moment before its own link has a frame. */
+	uint64_t forgetters = look.forgetters & join->forgetters;
+	join->forgetters = look.forgetters;
+	if (look.is_new || forgetters != 0)
+		ask_survey(join, look.is_new ? SURVEY_EVERYBODY : forgetters);
 }
 
 /* See rule "One founder". */

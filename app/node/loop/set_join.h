@@ -5,6 +5,9 @@
  * - A primary with a lease forgets each node at whose address another one answers. That is a member
  *   which has lost its folder, and whose place in the roster the new node needs.
  * - A member that was forgotten, as while its volume was missing, meets the others again.
+ * - If the list has host names, each member announces its own, and nodes.conf keeps them. A member
+ *   that has no link to another one looks that name up, and dials a new address. The saved address
+ *   stays until the name leads elsewhere, so a set does not need DNS to run or to restart.
  * Control lcore only.
  */
 #pragma once
@@ -22,6 +25,9 @@ struct set_join {
 	uint64_t surveys_asked, surveys_taken;
 	uint64_t init_survey; /* the one for which CLUSTER INIT waits; 0: none */
 	struct set_plan plan; /* from the last survey */
+	uint64_t forgetters;  /* at the last look, as surveyor.whom */
+	/* For each listed name: where its member last had a link, or was last looked for. */
+	struct address tried[SET_MEMBERS];
 };
 
 enum set_init {

@@ -8,6 +8,7 @@
  * be of different moments.
  */
 #include <stdatomic.h>
+#include <stdcountof.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <unistd.h>
@@ -59,10 +60,9 @@ end_reading(int rc)
 }
 
 static int
-report_info(const char *command, const char *params, struct rte_tel_data *out)
+report_info(const char *, const char *, struct rte_tel_data *out)
 {
 	const struct local_node *node = begin_reading();
-	(void)command, (void)params;
 	rte_tel_data_start_dict(out);
 	if (node == NULL)
 		return end_reading(0);
@@ -127,9 +127,8 @@ lcore_dict(const struct local_node *node, unsigned i, struct rte_tel_data *out)
 }
 
 static int
-report_lcores(const char *command, const char *params, struct rte_tel_data *out)
+report_lcores(const char *, const char *, struct rte_tel_data *out)
 {
-	(void)command, (void)params;
 	return report_each(out, lcore_dict);
 }
 
@@ -151,9 +150,8 @@ connections_dict(const struct local_node *node, unsigned i, struct rte_tel_data 
 }
 
 static int
-report_connections(const char *command, const char *params, struct rte_tel_data *out)
+report_connections(const char *, const char *, struct rte_tel_data *out)
 {
-	(void)command, (void)params;
 	return report_each(out, connections_dict);
 }
 
@@ -165,13 +163,12 @@ drop_entry(void *out, const char *name, uint64_t count)
 
 /* Drops of all stacks, that of the bus too, by the names that INFO dpdk has for them. */
 static int
-report_drops(const char *command, const char *params, struct rte_tel_data *out)
+report_drops(const char *, const char *, struct rte_tel_data *out)
 {
 	const struct local_node *node = begin_reading();
 	struct stack_counters s = {0};
 	struct wire_counters wire = {0};
 	uint64_t tx_lost = 0;
-	(void)command, (void)params;
 	rte_tel_data_start_dict(out);
 	if (node == NULL)
 		return end_reading(0);
@@ -205,7 +202,7 @@ static const char *
 state_word(enum slot_state state)
 {
 	static const char *const words[] = {"unowned", "local", "remote", "migrating", "importing"};
-	return (size_t)state < sizeof(words) / sizeof(words[0]) ? words[state] : "?";
+	return (size_t)state < countof(words) ? words[state] : "?";
 }
 
 static void
@@ -223,7 +220,7 @@ add_range(const struct slot_table *table, unsigned first, unsigned last, uint32_
 /* "/pollis/slots,FIRST": ranges of equal words from FIRST on, RANGES_MAX at most; the caller asks
  * again behind the last. The table is looked up by its memzone's name, as other processes do. */
 static int
-report_slots(const char *command, const char *params, struct rte_tel_data *out)
+report_slots(const char *, const char *params, struct rte_tel_data *out)
 {
 	const struct local_node *node = begin_reading();
 	char name[RTE_MEMZONE_NAMESIZE];
@@ -233,7 +230,6 @@ report_slots(const char *command, const char *params, struct rte_tel_data *out)
 		zone != NULL ? slot_table_attach(zone->addr, slot_table_size()) : NULL;
 	unsigned long first = params != NULL ? strtoul(params, NULL, 10) : 0;
 	unsigned count = 0;
-	(void)command;
 	rte_tel_data_start_array(out, RTE_TEL_STRING_VAL);
 	while (table != NULL && first < SLOT_COUNT && count++ < RANGES_MAX) {
 		uint32_t word = slot_table_get(table, (uint16_t)first);
@@ -268,7 +264,7 @@ telemetry_open(struct local_node *node)
 {
 	int rc = 0;
 	atomic_store(&shared()->node, node);
-	for (unsigned i = 0; i < sizeof(commands) / sizeof(commands[0]) && rc == 0; i++)
+	for (unsigned i = 0; i < countof(commands) && rc == 0; i++)
 		rc = rte_telemetry_register_cmd(commands[i].command, commands[i].report,
 						commands[i].help);
 	return rc;

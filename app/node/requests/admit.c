@@ -93,16 +93,28 @@ runs_inside_script(const struct call *call)
 /* A restarted primary briefly holds what it would refuse as CLUSTERDOWN, because it may be about to
  * hear of its successor. Once the cluster is ok, a write waits only for the barrier in which the
  * node takes its role. */
-static NOINLINE bool
-waits_for_role(const struct serve *serve, const struct call *call)
+static bool
+waits_for_role(const struct serve *serve, const struct call *call, uint32_t stops)
 {
-	const struct repl_lcore *l = serve->of.repl;
-	bool is_early_write = l->node->owes_history && call_is_paused(call, PAUSE_WRITES) &&
+	bool is_early_write = stops_delay(stops, ACTION_FIRST_WRITE) &&
+			      call_is_paused(call, PAUSE_WRITES) &&
 			      !(call->command->flags & COMMAND_PUBSUB);
-	if (group_mode(l->node->group) & SLOT_MODE_OK)
+	if (group_mode(server_group(serve->of.server)) & SLOT_MODE_OK)
 		return is_early_write;
-	return repl_role_is_awaited(l) &&
+	return stops_delay(stops, ACTION_SAY_DOWN) &&
 	       (is_early_write || (call->admitted && call->key.at != NULL));
+}
+
+static NOINLINE enum verdict
+verdict_of_stops(const struct serve *serve, struct call *call, uint32_t stops)
+{
+	if (server_refuses_as_busy(serve->of.server, call))
+		return VERDICT_BUSY;
+	if (pause_holds(serve, call, stops))
+		return stops_pause_name(stops) != NULL ? VERDICT_PAUSE : VERDICT_NODE;
+	if (call_awaits_sync(serve->of.server, call))
+		return VERDICT_SHARD;
+	return waits_for_role(serve, call, stops) ? VERDICT_ROLE : VERDICT_RUN;
 }
 
 /* This is worked out once for a call. In a group the first two are constants. */
@@ -129,15 +141,13 @@ static ALWAYS_INLINE enum verdict
 judge(const struct serve *serve, const struct client *client, struct call *call,
       struct circumstances c)
 {
-	if (__builtin_expect(server_refuses_as_busy(serve->of.server, call), false))
-		return VERDICT_BUSY;
-	enum verdict paused = pause_verdict(serve, call);
-	if (paused != VERDICT_RUN)
-		return paused;
-	if (call_awaits_sync(serve->of.server, call))
-		return VERDICT_SHARD;
-	if (__builtin_expect(serve->of.repl->awaits_role, false) && waits_for_role(serve, call))
-		return VERDICT_ROLE;
+	uint32_t stops = server_stops(serve->of.server);
+	call->passed = ~stops & STOP_NO_SYNC;
+	if (__builtin_expect(stops != 0, false)) {
+		enum verdict verdict = verdict_of_stops(serve, call, stops);
+		if (verdict != VERDICT_RUN)
+			return verdict;
+	}
 	if (c.inside_script)
 		return runs_inside_script(call) ? VERDICT_RUN : VERDICT_SCRIPT;
 	if (call->locks != 0 && serve_others_resume(serve) && c.runs_here)

@@ -71,7 +71,7 @@ serve_mark_end(struct serve *serve, struct client *client, enum client_end end)
 {
 	bool was_open = client->end == CLIENT_OPEN;
 	if (was_open || (client->end < CLIENT_END_KILLED && end >= CLIENT_END_KILLED))
-		client->end = (uint8_t)true_reason(client, end);
+		client->end = true_reason(client, end);
 	if (client->waiter == NULL)
 		serve_try_end(serve, client);
 	else if (was_open) /* it ends when that is back */
@@ -217,7 +217,8 @@ log_end(struct serve *serve, const struct client *client, uint64_t now_us)
 			  client->session.address);
 	}
 	/* The reply of a script that SHUTDOWN ends is made to fail, though no memory is lacking. */
-	if (!is_for_memory(client->end) || group_must_exit(server_group(serve->of.server)))
+	if (!is_for_memory(client->end) ||
+	    group_has(server_group(serve->of.server), STOP_MUST_EXIT))
 		return;
 	session_text(serve->of.server, &client->session, text, sizeof(text));
 	if (client->end == CLIENT_END_NO_MEMORY) {
@@ -283,8 +284,10 @@ end_client(struct serve *serve, struct client *client, uint64_t now_us)
 	if (client->session.flags & SESSION_MIGRATION)
 		migration_client_gone(serve->of.slot_migration, client);
 	cork_forget(serve, client);
+	bool is_taken = recall_takes_connection(serve->of.repl, client);
 	client_free(serve->of.server, client);
-	conn_release(conn, now_us);
+	if (!is_taken)
+		conn_release(conn, now_us);
 }
 
 void

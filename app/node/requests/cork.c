@@ -29,9 +29,8 @@
  * - A client has one fence at a time. Output that comes while it waits gets the next one, so a
  *   steady flow of pushes cannot hold earlier output back.
  * - Rule "Unsafe output never leaves". Output that is not written, durable or committed as needed
- *   never leaves. A client that ends stays until it is. It is reset after cluster-node-timeout
- *   without a commit, or without a confirmation (reply_fences.h "Confirmed time"). A long script
- *   extends that time (sync_wait.h "Busy shard").
+ *   never leaves. A client that ends stays until it is. It is reset at sync_wait_deadline() if it
+ *   still lacks a commit, or a confirmation (reply_fences.h "Confirmed time").
  */
 #include "app/node/requests/cork.h"
 
@@ -61,7 +60,7 @@ move(struct serve *serve, struct client *client, enum client_cork to)
 	if (client->cork != CORK_NONE)
 		TAILQ_REMOVE(&serve->cork.clients[client->cork], client, cork_link);
 	client->had_fence = client->cork == CORK_WAITS && to == CORK_TURN;
-	client->cork = (uint8_t)to;
+	client->cork = to;
 	if (to != CORK_NONE)
 		TAILQ_INSERT_TAIL(&serve->cork.clients[to], client, cork_link);
 }
@@ -132,7 +131,7 @@ batch_is_open(const struct serve *serve, const struct client *client)
 {
 	return client->cork_offset - client->first_fence < TURN_BYTES &&
 	       server_now_us(serve->of.server) < client->batch_until_us &&
-	       !repl_writes_paused(serve->of.repl);
+	       !stops_delay(server_stops(serve->of.server), ACTION_APPEND);
 }
 
 /* The cork comes first, because a long script transmits in the middle of its call. */

@@ -52,8 +52,8 @@ bool
 fence_holds_new_writes(const struct serve *serve)
 {
 	return fence_holds_writes(serve) &&
-	       (!server_is_replica(serve->of.server) || needs(serve, FENCE_CONFIRMED) ||
-		serve->of.repl->hangs);
+	       (node_role(server_group(serve->of.server)) == ROLE_PRIMARY ||
+		needs(serve, FENCE_CONFIRMED) || serve->of.repl->hangs);
 }
 
 uint32_t

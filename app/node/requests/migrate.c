@@ -20,6 +20,7 @@ struct migrate_link {
 	struct address address;
 	uint16_t port;
 	int64_t db;
+	bool has_login;          /* AUTH was sent on it */
 	struct migrate_job *job; /* NULL: idle */
 	uint64_t idle_until_us;
 };
@@ -62,21 +63,27 @@ close_link(struct serve *serve, struct migrate_link *link, uint64_t now_us)
 }
 
 static void
-on_event(struct link *base, uint8_t events, uint64_t now_us)
+on_event(struct link *base, uint8_t, uint64_t now_us)
 {
 	struct migrate_link *link = (struct migrate_link *)base;
-	(void)events;
 	if (link->job == NULL && (base->peer_done || conn_unread(base->conn) > 0))
 		close_link(base->owner, link, now_us);
 }
 
+static bool
+logs_in(const struct migrate_job *job)
+{
+	return transfer_order(job->transfer)->password.at != NULL;
+}
+
+/* See rule "No borrowed login". */
 static struct migrate_link *
 find_idle(const struct migrate *m, const struct migrate_job *job)
 {
 	struct migrate_link *link;
 	TAILQ_FOREACH (link, &m->links, next)
 		if (link->job == NULL && address_equal(link->address, job->target.address) &&
-		    link->port == job->target.port)
+		    link->port == job->target.port && (!link->has_login || logs_in(job)))
 			return link;
 	return NULL;
 }
@@ -132,6 +139,7 @@ give_link(struct serve *serve, struct migrate_job *job, uint64_t now_us)
 	if (link == NULL)
 		return;
 	link->job = job;
+	link->has_login = logs_in(job);
 	job->link = link;
 	job->moved_us = now_us;
 	job->in_flight = 0;
@@ -311,17 +319,17 @@ static bool
 step_linked(struct serve *serve, struct migrate_job *job, uint64_t now_us)
 {
 	struct migrate_link *link = job->link;
-	bool more = false, sane = true;
-	if (link->base.connected && !link->base.ended) {
-		more = !link->base.peer_done && send_some(job);
+	bool is_open = link->base.connected && !link->base.ended;
+	bool more = is_open && !link->base.peer_done && send_some(job);
+	bool was_sent = transfer_is_sent(job->transfer), sane = true;
+	if (is_open) {
 		sane = read_replies(job, now_us);
 		note_progress(job, now_us);
 	}
 	/* No key is deleted while writes are paused. */
 	bool paused = job->waiter != NULL && serve_pause_level(serve) != PAUSE_NONE;
-	bool was_sent = transfer_is_sent(job->transfer);
 	bool settled = transfer_settle(job->transfer, paused ? 0 : MIGRATE_DELETE_MAX);
-	/* A hash with field TTLs that the target has refused is sent again in the other format. */
+	/* The answers may have released keys (transfer.h "Greeting first" and "Second format"). */
 	more |= was_sent && !transfer_is_sent(job->transfer);
 	if (sane && transfer_is_answered(job->transfer))
 		return step_answered(serve, job, settled, now_us);
@@ -345,7 +353,7 @@ keys_are_safe(struct serve *serve, struct migrate_job *job, uint64_t now_us)
 static bool
 step(struct serve *serve, struct migrate_job *job, uint64_t now_us)
 {
-	if (server_is_replica(serve->of.server)) {
+	if (node_role(server_group(serve->of.server)) != ROLE_PRIMARY) {
 		finish(serve, job, TRANSFER_ROLE_CHANGED, now_us);
 		return false;
 	}

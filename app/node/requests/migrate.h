@@ -17,6 +17,8 @@
  *   this node is a replica afterwards, the job ends with an error.
  * - Rule "One retry". A broken connection is tried once more if the target had not answered at all:
  *   it may have closed an idle one. After that, -IOERR.
+ * - Rule "No borrowed login". A connection keeps its user, even after an AUTH that fails. So one on
+ *   which AUTH was sent serves only jobs that send AUTH themselves.
  * - Rule "Connection limit". At most LINKS_MAX connections; idle ones make room, and a job that
  *   finds none waits for one, at most its timeout.
  * - Rule "Only safe values". Keys are sent only when their values are as safe as a reply to a read

@@ -7,9 +7,9 @@
  */
 #include "app/node/requests/pause.h"
 
+#include "app/db/exec/admit/redirect.h"
 #include "app/db/exec/admit/sync_wait.h"
 #include "app/db/exec/clients/transaction.h"
-#include "app/db/exec/node_role.h"
 #include "app/node/requests/fence.h"
 #include "proto/base/compiler.h"
 #include "proto/base/elapsed.h"
@@ -22,33 +22,21 @@ static NOINLINE void
 end_pause(const struct serve *serve)
 {
 	if (server_is_actor(serve->of.server))
-		repl_settle_everywhere(serve->of.repl);
+		stops_settle_all(serve->of.server);
 	else
-		repl_settle(serve->of.repl);
+		stops_settle(serve->of.server);
 }
 
-static ALWAYS_INLINE bool
-fails_over(const struct repl_lcore *repl)
-{
-	return repl_facts_paused(repl->node->facts, repl->now_us) ||
-	       node_role(group_mode(repl->node->group)) == ROLE_PROMOTING;
-}
-
-static ALWAYS_INLINE enum pause_level
+static enum pause_level
 level_of(const struct serve *serve)
 {
-	const struct repl_lcore *repl = serve->of.repl;
-	enum pause_level level = server_pause_level(serve->of.server);
-	if (level == PAUSE_NONE &&
-	    (fails_over(repl) || (repl->disk_is_behind && !server_is_replica(serve->of.server))))
-		level = PAUSE_WRITES;
-	return level;
+	return stops_pause_level(server_stops(serve->of.server));
 }
 
 ALWAYS_INLINE void
 pause_settle(const struct serve *serve)
 {
-	if (server_writes_are_paused(serve->of.server))
+	if (server_was_delayed(serve->of.server, ACTION_CHANGE))
 		end_pause(serve);
 }
 
@@ -63,62 +51,52 @@ serve_pause_level(const struct serve *serve)
 
 /* A primary with an empty set has a lease without end, and nobody to hand over to. */
 static bool
-hands_over(const struct repl *repl)
+read_is_paused(const struct serve *serve, const struct call *call, uint32_t stops)
 {
-	return atomic_load(&repl->group->hands_over) &&
-	       atomic_load(&repl->fences.lease_until_us) != UINT64_MAX;
-}
-
-/* With sync-replication a manual failover and a handover hold reads too: the old primary gives up
- * its lease, and the new one has none yet. */
-static NOINLINE bool
-read_is_paused(const struct serve *serve, const struct call *call)
-{
-	const struct repl_lcore *repl = serve->of.repl;
-	return repl->node->sync_repl.on && fence_applies_to(call) &&
-	       (fails_over(repl) || hands_over(repl->node));
+	const struct repl *repl = serve->of.repl->node;
+	if (atomic_load(&repl->fences.lease_until_us) == UINT64_MAX)
+		stops &= ~STOP_HANDOVER;
+	return repl->sync_repl.on && fence_applies_to(call) &&
+	       stops_delay(stops, ACTION_LEASED_READ);
 }
 
 /* Operators pause a primary before they demote it, and its clients must then learn at once that it
- * takes no writes. The refusal is certain, because only a barrier makes a replica writable. A
- * client that follows redirections waits, since it gets none during a pause. */
-static NOINLINE bool
-replica_refuses(const struct serve *serve, const struct call *call)
+ * takes no writes. The refusal is certain, because only a barrier makes a replica writable. */
+static bool
+replica_refuses(struct server *server, const struct call *call, uint32_t stops)
 {
-	struct server *server = serve->of.server;
-	return server_now_us(server) < server_paused_until_us(server) &&
-	       node_role(group_mode(server_group(server))) == ROLE_REPLICA &&
+	return (stops & STOP_CLIENT_PAUSE) && node_role(server_group(server)) == ROLE_REPLICA &&
 	       server_config(server)->replica_read_only && (call_flags(call) & COMMAND_WRITE) &&
-	       !call->session->follows_redirects && !fails_over(serve->of.repl);
+	       stops_allow(stops, ACTION_REDIRECT);
 }
 
-ALWAYS_INLINE enum verdict
-pause_verdict(const struct serve *serve, const struct call *call)
+/* No pause delays a redirection. But during FAILOVER even a read waits for one, since the new
+ * primary may already have a newer value. */
+bool
+pause_holds(const struct serve *serve, const struct call *call, uint32_t stops)
 {
-	const struct repl_lcore *repl = serve->of.repl;
-	enum pause_level level = level_of(serve);
-	if (__builtin_expect(level == PAUSE_NONE, true) ||
-	    !(call_is_paused(call, level) || read_is_paused(serve, call)))
-		return VERDICT_RUN;
-	if (replica_refuses(serve, call))
-		return VERDICT_RUN;
-	bool is_ordered = server_pause_level(serve->of.server) != PAUSE_NONE ||
-			  repl_facts_paused(repl->node->facts, repl->now_us);
-	return is_ordered ? VERDICT_PAUSE : VERDICT_NODE;
+	enum pause_level level = stops_pause_level(stops);
+	if (level == PAUSE_NONE)
+		return false;
+	enum redirect_time redirects = redirect_time_of(serve->of.server, call);
+	if (redirects != REDIRECT_NEVER)
+		return redirects == REDIRECT_AFTER_FAILOVER;
+	return (call_is_paused(call, level) || read_is_paused(serve, call, stops)) &&
+	       !replica_refuses(serve->of.server, call, stops);
 }
 
 static uint32_t
 own_bit(const struct serve *serve)
 {
-	return UINT32_C(1) << server_member(serve->of.server);
+	return UINT32_C(1) << server_number(serve->of.server);
 }
 
 ALWAYS_INLINE bool
 serve_others_resume(const struct serve *serve)
 {
-	uint32_t members = atomic_load_explicit(&server_group(serve->of.server)->paused_members,
+	uint32_t servers = atomic_load_explicit(&server_group(serve->of.server)->paused_servers,
 						memory_order_relaxed);
-	return __builtin_expect(members != 0, false) && (members & own_bit(serve)) == 0 &&
+	return __builtin_expect(servers != 0, false) && (servers & own_bit(serve)) == 0 &&
 	       level_of(serve) == PAUSE_NONE;
 }
 
@@ -137,7 +115,7 @@ pause_note(struct serve *serve, struct call *call, enum verdict verdict)
 	struct server *server = serve->of.server;
 	serve->pause.has_new = true;
 	if (verdict == VERDICT_PAUSE || verdict == VERDICT_NODE) {
-		atomic_fetch_or(&server_group(server)->paused_members, own_bit(serve));
+		atomic_fetch_or(&server_group(server)->paused_servers, own_bit(serve));
 		if (serve->pause.level != PAUSE_ALL)
 			serve->pause.level =
 				level_of(serve) == PAUSE_ALL ? PAUSE_ALL : PAUSE_WRITES;
@@ -180,20 +158,13 @@ void
 pause_end_retry(const struct serve *serve)
 {
 	if (serve->pause.level == PAUSE_NONE)
-		atomic_fetch_and(&server_group(serve->of.server)->paused_members, ~own_bit(serve));
+		atomic_fetch_and(&server_group(serve->of.server)->paused_servers, ~own_bit(serve));
 }
 
 static uint64_t
 pause_ends_at(const struct serve *serve)
 {
-	uint64_t at = UINT64_MAX;
-	if (serve_pause_level(serve) == PAUSE_NONE)
-		return 0; /* it has ended */
-	if (server_now_us(serve->of.server) < server_paused_until_us(serve->of.server))
-		at = server_paused_until_us(serve->of.server);
-	uint64_t failover = atomic_load_explicit(&serve->of.repl->node->facts->paused_until_us,
-						 memory_order_relaxed);
-	return failover != 0 && failover < at ? failover : at;
+	return serve_pause_level(serve) == PAUSE_NONE ? 0 : server_pause_ends_at(serve->of.server);
 }
 
 uint64_t

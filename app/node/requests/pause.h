@@ -5,10 +5,10 @@
 #include "app/node/requests/serve.h"
 #include "app/node/requests/verdict.h"
 
-/* Returns the stricter of the pauses of CLIENT PAUSE and of a manual failover. */
+/* Returns which commands wait now. It calls pause_settle() if none does. */
 enum pause_level serve_pause_level(const struct serve *serve);
-/* Returns the kind of pause that stops an identified call, or VERDICT_RUN. */
-enum verdict pause_verdict(const struct serve *serve, const struct call *call);
+/* Returns whether these reasons (app/db/exec/stops.h) delay an identified call. */
+bool pause_holds(const struct serve *serve, const struct call *call, uint32_t stops);
 /* Lets keys expire again if a pause is over. Call it before a command runs. */
 void pause_settle(const struct serve *serve);
 /* Returns whether a pause is over, and another lcore has yet to run the calls that it stopped. */

@@ -4,7 +4,6 @@
 #include "app/db/exec/pubsub/pubsub.h"
 #include "app/db/exec/tracking/tracking.h"
 #include "app/node/requests/connections.h"
-#include "app/node/requests/post.h"
 #include "app/node/requests/serve.h"
 #include "proto/base/compiler.h"
 #include "proto/base/crc16.h"

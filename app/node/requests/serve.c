@@ -183,8 +183,7 @@ serve_next_at(const struct serve *serve)
 	struct server *server = serve->of.server;
 	uint64_t at = sooner(serve->pause.retry_at_us, queue_next_deadline(serve, QUEUE_REPLICAS));
 	/* No mail tells how a save or a shutdown ends. */
-	if (!queue_is_empty(serve, QUEUE_OUTCOME) ||
-	    atomic_load_explicit(&server_group(server)->shutting_down, memory_order_relaxed))
+	if (!queue_is_empty(serve, QUEUE_OUTCOME) || group_has(server_group(server), STOP_SHUTDOWN))
 		at = sooner(at, server_now_us(server) + SERVE_POLL_US);
 	if (serve->pause.has_new)
 		at = sooner(at, serve_pause_next_at(serve));

@@ -63,7 +63,7 @@ enum queue {
 #define RELEASED_ALL      UINT64_MAX /* replies have left without a fence */
 
 /* Which output waits for the replication stream (cork.c). */
-enum corks {
+enum corks : uint8_t {
 	CORKS_NOTHING,
 	CORKS_WRITES, /* for a replica or the append-only file: replies to writes */
 	CORKS_ALL,    /* fences are needed: all that depends on the keys */
@@ -91,7 +91,7 @@ struct pausing {
 
 /* The output that waits for the replication stream (cork.c). */
 struct corking {
-	uint8_t holds; /* enum corks */
+	enum corks holds;
 	/* No reply of this lcore has depended on the stream beyond this offset. Only the keeper
 	 * reads it, after the process has ended. */
 	uint64_t released;
@@ -121,7 +121,7 @@ struct serve_options {
 	struct repl_lcore *repl;
 	struct migration_lcore *slot_migration; /* may be NULL */
 	struct notes *notes;
-	unsigned self;     /* lcore, from 1; serves the group's member self - 1 */
+	unsigned self;     /* lcore, from 1; serves the group's server self - 1 */
 	bool shares_cores; /* there are more data lcores than cores for them */
 };
 

@@ -51,7 +51,7 @@ serve_begin_wait(struct serve *serve, struct waiter *waiter)
 	repl_flush(repl);
 	waiter->target = waiter->client->session.commands > 0 ? stream_end(&repl->node->stream) : 0;
 	waiter->until_us = 0; /* it is answered at once: with an error */
-	if (repl->node->role == REPL_PRIMARY && take_arguments(repl, waiter, &timeout_ms))
+	if (!node_follows(repl->node->group) && take_arguments(repl, waiter, &timeout_ms))
 		waiter->until_us = timeout_ms == 0 || timeout_ms > WAIT_MS_MAX
 					   ? UINT64_MAX
 					   : now_us + (uint64_t)timeout_ms * 1000;
@@ -68,7 +68,7 @@ wait_is_over(const struct serve *serve, const struct waiter *waiter, uint64_t no
 {
 	const struct repl *repl = serve->of.repl->node;
 	return waiter->client->session.wait != WAIT_REPLICAS || now_us >= waiter->until_us ||
-	       repl->role == REPL_REPLICA ||
+	       node_follows(repl->group) ||
 	       (waiter->on_disk ? repl_waitaof_is_over(serve->of.repl, waiter->target,
 						       waiter->on_own_disk, waiter->replicas)
 				: (int64_t)repl_acked(repl, waiter->target) >= waiter->replicas);
@@ -94,7 +94,7 @@ wait_error(const struct serve *serve, const struct waiter *waiter)
 {
 	if (waiter->client->session.wait == WAIT_UNBLOCKED_ERROR)
 		return "UNBLOCKED client unblocked via CLIENT UNBLOCK";
-	if (waiter->until_us != 0 && serve->of.repl->node->role == REPL_REPLICA)
+	if (waiter->until_us != 0 && node_follows(serve->of.repl->node->group))
 		return group_is_replica_set(serve->of.repl->node->group) ? SET_ERROR_NOT_PRIMARY
 									 : UNBLOCKED_ROLE_ERROR;
 	return NULL;

@@ -51,7 +51,7 @@ struct waiter {
 	bool blocked;          /* it counts in blocked_clients of INFO */
 	bool unanswered;       /* it came back because its client is gone */
 	uint8_t postponed;     /* enum verdict: why it came back without having run */
-	bool gathers;          /* ROUTE_GATHER: it is on its way from member to member */
+	bool gathers;          /* ROUTE_GATHER: it is on its way from server to server */
 	struct config *config; /* CONFIG REWRITE: a copy of home's configuration; else NULL */
 	void *unquoted;        /* it owns this copy of an inline command; or NULL */
 	size_t unquoted_size;
@@ -66,7 +66,7 @@ struct waiter {
 	uint64_t until_us;         /* the deadline; UINT64_MAX: none */
 	int64_t replicas;          /* WAIT: how many have to acknowledge the target */
 	bool on_disk, on_own_disk; /* WAITAOF: they have to sync it; so has this node */
-	/* With ROUTE_GATHER these have the members' sums so far, and the output of their shares. */
+	/* With ROUTE_GATHER these have the servers' sums so far, and the output of their shares. */
 	struct gathered gathered;
 	struct remote_parts body;
 	struct blocked_client blocked_client; /* of a call that may block */
@@ -85,7 +85,7 @@ waiter_has_left(const struct waiter *waiter)
 
 /* Returns an empty waiter with room for at least args arguments, or NULL without memory. Only
  * the home lcore creates and frees it. */
-struct waiter *waiter_create(struct allocator *allocator, uint32_t args);
+[[nodiscard]] struct waiter *waiter_create(struct allocator *allocator, uint32_t args);
 void waiter_free(struct allocator *allocator, struct waiter *waiter);
 /* Adds a copy of the call, whose arguments still point to the same bytes (rule "Input is frozen").
  * Returns false if there is no room. */

@@ -9,7 +9,7 @@
 
 #include "app/db/config/ports.h"
 #include "app/db/config/set_settings.h"
-#include "app/db/exec/clients/node_logins.h"
+#include "app/db/exec/server.h"
 #include "app/net/tcp/stack.h"
 #include "app/node/cluster/outbox.h"
 #include "app/node/sentinel/session.h"
@@ -151,8 +151,8 @@ accept_client(struct sentinel_port *port, struct conn *conn)
 		is_full || has_given_up(port) ? NULL : calloc(1, sizeof(*client));
 	if (client == NULL) {
 		if (is_full)
-			outboxes_send(&port->outboxes, conn,
-				      SPAN("-ERR max number of clients reached\r\n"));
+			(void)outboxes_send(&port->outboxes, conn,
+					    SPAN("-ERR max number of clients reached\r\n"));
 		close_conn(port, conn);
 		return NULL;
 	}
@@ -223,7 +223,7 @@ publish(void *sentinel_port, const struct sentinel_event *event)
 	struct sentinel_client *next;
 	for (struct sentinel_client *c = LIST_FIRST(&port->all); c != NULL; c = next) {
 		next = LIST_NEXT(c, in_all);
-		sentinel_deliver(&c->session.subscriptions, event, begin_output(port, c));
+		sentinel_session_deliver(&c->session, &port->view, event, begin_output(port, c));
 		if (send_output(port, c))
 			count_memory(port, c);
 		else
@@ -243,9 +243,9 @@ may_fail_over(void *sentinel_port, struct sentinel_session *session)
 	const struct span password = {session->password.at, session->password.len};
 	bool is_protected =
 		port->of.config->protected_mode && !address_is_loopback(head->remote_address);
-	node_logins_lock(port->of.logins);
-	bool may = node_logins_may_fail_over(port->of.logins, user, password, is_protected);
-	node_logins_unlock(port->of.logins);
+	node_logins_lock(&port->of.group->logins);
+	bool may = node_logins_may_fail_over(&port->of.group->logins, user, password, is_protected);
+	node_logins_unlock(&port->of.group->logins);
 	if (may || user.len == 0)
 		return may;
 	char peer[ADDRESS_ENDPOINT_MAX], own[ADDRESS_ENDPOINT_MAX];
@@ -262,11 +262,11 @@ may_hand_over(const struct sentinel_port *port)
 {
 	struct span password = config_primary_password(port->of.config);
 	struct span user = span_of(port->of.config->masteruser);
-	node_logins_lock(port->of.logins);
+	node_logins_lock(&port->of.group->logins);
 	bool may = node_logins_may_fail_over(
-		port->of.logins, user.len > 0 && password.len > 0 ? user : SPAN("default"),
+		&port->of.group->logins, user.len > 0 && password.len > 0 ? user : SPAN("default"),
 		password, false);
-	node_logins_unlock(port->of.logins);
+	node_logins_unlock(&port->of.group->logins);
 	return may;
 }
 
@@ -279,21 +279,22 @@ hand_over(const struct sentinel_port *port, struct resp_writer *w)
 	memcpy(successor.bytes, view->members[view->successor].id, NODE_ID_LEN);
 	if (!may_hand_over(port))
 		resp_error(w, "ERR masteruser may not run CLUSTER FAILOVER. Allow that, or send "
-			      "SENTINEL FAILOVER to a replica");
+			      "SENTINEL FAILOVER to the best replica");
 	else if (!port->of.hand_over(port->of.repl, &successor, until_us))
 		resp_error(w, SENTINEL_ERROR_IN_PROGRESS);
 	else
 		resp_ok(w);
 }
 
-/* A replica takes over itself. A primary asks its best replica to. */
+/* A replica takes over itself if no other one has a better priority. Otherwise we ask the best. */
 static void
 fail_over(void *sentinel_port, struct resp_writer *w)
 {
 	struct sentinel_port *port = sentinel_port;
 	const struct span argv[] = {SPAN("CLUSTER"), SPAN("FAILOVER")};
 	uint32_t errors = w->errors;
-	if (port->view.primary == 0)
+	const struct sentinel_member *members = port->view.members;
+	if (port->view.primary == 0 || members[0].priority > members[port->view.successor].priority)
 		hand_over(port, w);
 	else
 		cluster_node_command(port->of.cluster,
@@ -359,7 +360,7 @@ serve_client(struct sentinel_port *port, struct sentinel_client *client)
 }
 
 static void
-make_view(void *sentinel_port, const struct cluster *c, uint64_t failed_saves)
+make_view(void *sentinel_port, const struct cluster *c, uint64_t)
 {
 	struct sentinel_port *port = sentinel_port;
 	const struct config *config = port->of.config;
@@ -368,11 +369,10 @@ make_view(void *sentinel_port, const struct cluster *c, uint64_t failed_saves)
 		.port_offset = port->port_offset,
 		.prefers_hostnames = config->cluster_preferred_endpoint_type == PREFER_HOSTNAME,
 		.has_lease = atomic_load(port->of.lease_until_us) > port->now_us,
-		.is_leaving = atomic_load(port->of.is_leaving),
+		.is_leaving = group_has(port->of.group, STOP_SHUTDOWN),
 		.down_after_ms = config->cluster_shard_timeout_ms,
 		.settle_ms = port->of.settle_ms,
 	};
-	(void)failed_saves;
 	sentinel_view_make(&port->view, &port->named, c, &facts);
 }
 
@@ -386,6 +386,8 @@ follow_set(struct sentinel_port *port)
 	}
 	if (sentinel_view_has_primary(&port->named))
 		sentinel_events_each(&port->named, &port->view, publish, port);
+	if (port->unnamed_us != 0) /* session.h "Catching up" */
+		sentinel_event_role(&port->view, publish, port);
 	port->named = port->view;
 	port->unnamed_us = 0;
 }

@@ -27,16 +27,16 @@ struct sentinel_port_options {
 	struct stack *stack;
 	struct cluster_node *cluster;
 	struct cluster_hooks hooks;
-	struct node_logins *logins;
+	struct server_group *group;
 	const _Atomic uint64_t *lease_until_us; /* ours, as a primary */
-	const _Atomic bool *is_leaving;
 	/* As set_handover_begin() of app/data/repl/set/handover.h. */
 	bool (*hand_over)(void *repl, const struct node_id *successor, uint64_t until_us);
 	void *repl;
 };
 
 /* Returns NULL without memory. What options points to must outlive the port's last turn. */
-struct sentinel_port *sentinel_port_create(const struct sentinel_port_options *options);
+[[nodiscard]] struct sentinel_port *
+sentinel_port_create(const struct sentinel_port_options *options);
 /* Call this after stack_destroy(). port may be NULL. */
 void sentinel_port_destroy(struct sentinel_port *port);
 /* Takes a connection that stack_next_ready() has returned. */

@@ -5,14 +5,16 @@
 #include <stdio.h>
 #include <string.h>
 
+#include "app/db/config/set_settings.h"
 #include "app/db/exec/text.h"
+#include "cluster/election/failback.h"
 #include "proto/base/assert.h"
+#include "proto/base/elapsed.h"
 #include "proto/resp/writer.h"
 
-#define ENDPOINT_MAX   (BUS_NAME_MAX + sizeof("[]:65535"))
-#define EVENT_MAX      2048 /* the set's name, and three hosts with their ports */
-#define COMMON_FIELDS  7
-#define STOCK_PRIORITY 100 /* the default of replica-priority; 0 says "never promoted" */
+#define ENDPOINT_MAX  (BUS_NAME_MAX + sizeof("[]:65535"))
+#define EVENT_MAX     2048 /* the set's name, and three hosts with their ports */
+#define COMMON_FIELDS 11
 
 static const struct sentinel_member *
 primary_of(const struct sentinel_view *view)
@@ -51,21 +53,37 @@ struct row {
 	const struct sentinel_member *member;
 	const char *name, *flags;
 	uint16_t port;
-	size_t own_fields; /* that the caller adds */
+	size_t own_fields;      /* that the caller adds */
+	uint64_t down_since_ms; /* 0: flags has no s_down */
 };
 
-/* Predis reads ip and port by their positions. */
+/* Predis reads ip and port by their positions, and rueidis knows s_down only by s-down-time. */
 static void
 begin_row(const struct sentinel_view *view, const struct row *row, struct resp_writer *w)
 {
-	resp_map(w, COMMON_FIELDS + row->own_fields);
+	resp_map(w, COMMON_FIELDS + (row->down_since_ms != 0) + row->own_fields);
 	add_text(w, "name", row->name);
 	add_text(w, "ip", row->member->host);
 	add_number(w, "port", row->port);
 	add_text(w, "runid", row->member->id);
 	add_text(w, "flags", row->flags);
+	add_number(w, "link-pending-commands", row->member->asked_ms != 0);
+	add_number(w, "link-refcount", 1);
+	add_number(w, "last-ping-sent", row->member->asked_ms);
 	add_number(w, "last-ok-ping-reply", row->member->silent_ms);
+	add_number(w, "last-ping-reply", row->member->silent_ms);
+	if (row->down_since_ms != 0)
+		add_number(w, "s-down-time", view->now_ms - row->down_since_ms);
 	add_number(w, "down-after-milliseconds", view->down_after_ms);
+}
+
+/* Adds three fields. */
+static void
+add_role(const struct sentinel_view *view, const struct sentinel_member *m, struct resp_writer *w)
+{
+	add_number(w, "info-refresh", m->silent_ms);
+	add_text(w, "role-reported", m == primary_of(view) ? "master" : "slave");
+	add_number(w, "role-reported-time", view->now_ms - m->role_since_ms);
 }
 
 void
@@ -80,13 +98,24 @@ void
 sentinel_reply_primary(const struct sentinel_view *view, struct resp_writer *w)
 {
 	const struct sentinel_member *m = primary_of(view);
-	begin_row(view, &(struct row){m, view->name, "master", m->port, 6}, w);
-	add_text(w, "role-reported", "master");
+	begin_row(view, &(struct row){m, view->name, "master", m->port, 9}, w);
+	add_role(view, m, w);
 	add_number(w, "config-epoch", view->term);
 	add_number(w, "num-slaves", view->count - 1);
 	add_number(w, "num-other-sentinels", view->count - 1);
 	add_number(w, "quorum", SENTINEL_QUORUM);
 	add_number(w, "failover-timeout", view->failover_timeout_ms);
+	add_number(w, "parallel-syncs", view->count - 1);
+}
+
+/* Returns the replica-priority, which libraries read as an int. */
+static uint64_t
+priority_of(const struct sentinel_member *m)
+{
+	int64_t priority = (int64_t)m->priority + SET_USUAL_PRIORITY;
+	return m->priority == PRIORITY_NEVER
+		       ? 0
+		       : sooner(priority > 0 ? (uint64_t)priority : 1, INT32_MAX);
 }
 
 static void
@@ -97,21 +126,34 @@ reply_replica(const struct sentinel_view *view, const struct sentinel_member *m,
 	const char *flags = !m->is_reachable ? "s_down,slave,disconnected"
 			    : m->is_down     ? "s_down,slave"
 					     : "slave";
-	begin_row(view, &(struct row){m, endpoint_of(m, name), flags, m->port, 6}, w);
-	add_text(w, "role-reported", "slave");
+	uint64_t down_since_ms = m->is_down ? m->down_since_ms : 0;
+	begin_row(view, &(struct row){m, endpoint_of(m, name), flags, m->port, 10, down_since_ms},
+		  w);
+	add_role(view, m, w);
+	add_number(w, "master-link-down-time", m->is_fit ? 0 : view->now_ms - m->fit_since_ms);
 	add_text(w, "master-link-status", m->is_fit ? "ok" : "err");
 	add_text(w, "master-host", primary_of(view)->host);
 	add_number(w, "master-port", primary_of(view)->port);
-	add_number(w, "slave-priority", m->is_fit ? STOCK_PRIORITY : 0);
+	add_number(w, "slave-priority", priority_of(m));
 	add_number(w, "slave-repl-offset", m->offset);
+	add_number(w, "replica-announced", 1);
+}
+
+static bool
+is_listed_replica(const struct sentinel_view *view, uint32_t member)
+{
+	return member != view->primary && !view->members[member].is_unlisted;
 }
 
 void
 sentinel_reply_replicas(const struct sentinel_view *view, struct resp_writer *w)
 {
-	resp_array(w, view->count - 1);
+	size_t count = 0;
 	for (uint32_t i = 0; i < view->count; i++)
-		if (i != view->primary)
+		count += is_listed_replica(view, i);
+	resp_array(w, count);
+	for (uint32_t i = 0; i < view->count; i++)
+		if (is_listed_replica(view, i))
 			reply_replica(view, &view->members[i], w);
 }
 
@@ -122,7 +164,12 @@ sentinel_reply_sentinels(const struct sentinel_view *view, struct resp_writer *w
 	for (uint32_t i = 1; i < view->count; i++) {
 		const struct sentinel_member *m = &view->members[i];
 		const char *flags = m->is_reachable ? "sentinel" : "s_down,sentinel,disconnected";
-		begin_row(view, &(struct row){m, m->id, flags, m->sentinel_port, 0}, w);
+		uint64_t down_since_ms = m->is_reachable ? 0 : m->reachable_since_ms;
+		begin_row(view, &(struct row){m, m->id, flags, m->sentinel_port, 3, down_since_ms},
+			  w);
+		add_number(w, "last-hello-message", m->silent_ms);
+		add_text(w, "voted-leader", "?"); /* a sentinel knows it only during a failover */
+		add_number(w, "voted-leader-epoch", 0);
 	}
 }
 
@@ -165,6 +212,7 @@ sentinel_channel_name(enum sentinel_channel channel)
 		[SENTINEL_NEW_SENTINEL] = "+sentinel",
 		[SENTINEL_DOWN] = "+sdown",
 		[SENTINEL_UP] = "-sdown",
+		[SENTINEL_ROLE] = "+role-change",
 	};
 	ASSERT(channel < SENTINEL_CHANNEL_COUNT);
 	return span_of(names[channel]);
@@ -181,18 +229,45 @@ publish_text(struct audience to, enum sentinel_channel channel, const struct tex
 	to.publish(to.owner, &(struct sentinel_event){channel, {(const uint8_t *)t->at, t->len}});
 }
 
+enum subject { AS_REPLICA, AS_SENTINEL };
+
 static void
 publish_member(struct audience to, enum sentinel_channel channel, const struct sentinel_view *view,
-	       const struct sentinel_member *m)
+	       const struct sentinel_member *m, enum subject subject)
 {
 	char bytes[EVENT_MAX], name[ENDPOINT_MAX];
 	struct text t = {.at = bytes, .size = sizeof(bytes)};
-	if (channel == SENTINEL_NEW_SENTINEL)
+	if (subject == AS_SENTINEL)
 		text_add(&t, "sentinel %s %s %u", m->id, m->host, m->sentinel_port);
 	else
 		text_add(&t, "slave %s %s %u", endpoint_of(m, name), m->host, m->port);
 	text_add(&t, " @ %s %s %u", view->name, primary_of(view)->host, primary_of(view)->port);
+	if (channel == SENTINEL_ROLE)
+		text_add(&t, " new reported role is slave");
 	publish_text(to, channel, &t);
+}
+
+void
+sentinel_event_switch(const struct sentinel_place *former, const struct sentinel_view *view,
+		      sentinel_publisher *publish, void *owner)
+{
+	const struct sentinel_member *primary = primary_of(view);
+	char bytes[EVENT_MAX];
+	struct text t = {.at = bytes, .size = sizeof(bytes)};
+	if (former->port == primary->port && strcmp(former->host, primary->host) == 0)
+		return;
+	text_add(&t, "%s %s %u %s %u", view->name, former->host, former->port, primary->host,
+		 primary->port);
+	publish_text((struct audience){publish, owner}, SENTINEL_SWITCH, &t);
+}
+
+/* Lettuce takes only an event about a replica, since only that has the name after an @. */
+void
+sentinel_event_role(const struct sentinel_view *view, sentinel_publisher *publish, void *owner)
+{
+	if (view->count > 1)
+		publish_member((struct audience){publish, owner}, SENTINEL_ROLE, view,
+			       &view->members[view->primary == 0], AS_REPLICA);
 }
 
 static bool
@@ -211,23 +286,24 @@ sentinel_events_each(const struct sentinel_view *before, const struct sentinel_v
 	const struct sentinel_member *former = primary_of(before), *primary = primary_of(view);
 	bool switches = !has_same_address(former, primary);
 	if (switches) {
-		char bytes[EVENT_MAX];
-		struct text t = {.at = bytes, .size = sizeof(bytes)};
-		text_add(&t, "%s %s %u %s %u", view->name, former->host, former->port,
-			 primary->host, primary->port);
-		publish_text(to, SENTINEL_SWITCH, &t);
+		const struct sentinel_place place = sentinel_view_primary_place(before);
+		sentinel_event_switch(&place, view, publish, owner);
 	}
 	for (uint32_t i = 0; i < view->count; i++) {
 		const struct sentinel_member *m = &view->members[i];
 		const struct sentinel_member *old = sentinel_view_find(before, m->id);
 		bool is_new = old == NULL || !has_same_address(old, m);
 		if (is_new && i != 0)
-			publish_member(to, SENTINEL_NEW_SENTINEL, view, m);
+			publish_member(to, SENTINEL_NEW_SENTINEL, view, m, AS_SENTINEL);
+		if (m->is_reachable != (is_new || old->is_reachable))
+			publish_member(to, m->is_reachable ? SENTINEL_UP : SENTINEL_DOWN, view, m,
+				       AS_SENTINEL);
 		if (m == primary)
 			continue;
 		if (is_new || switches)
-			publish_member(to, SENTINEL_NEW_REPLICA, view, m);
+			publish_member(to, SENTINEL_NEW_REPLICA, view, m, AS_REPLICA);
 		if (m->is_down != (!is_new && old != former && old->is_down))
-			publish_member(to, m->is_down ? SENTINEL_DOWN : SENTINEL_UP, view, m);
+			publish_member(to, m->is_down ? SENTINEL_DOWN : SENTINEL_UP, view, m,
+				       AS_REPLICA);
 	}
 }

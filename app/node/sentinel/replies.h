@@ -1,5 +1,6 @@
 /* app/node/sentinel/replies.h - the replies and events that describe the set, in the shapes of
- * Valkey's Sentinel. A row has those of its fields that mean something here, in the same order.
+ * Valkey's Sentinel. A row has all of its fields, in the same order, since libraries differ in
+ * which of them they read.
  *
  * Each view must have a primary.
  */
@@ -24,6 +25,7 @@ enum sentinel_channel {
 	SENTINEL_NEW_SENTINEL,
 	SENTINEL_DOWN,
 	SENTINEL_UP,
+	SENTINEL_ROLE,
 	SENTINEL_CHANNEL_COUNT,
 };
 
@@ -39,3 +41,9 @@ struct span sentinel_channel_name(enum sentinel_channel channel);
 typedef void sentinel_publisher(void *owner, const struct sentinel_event *event);
 void sentinel_events_each(const struct sentinel_view *before, const struct sentinel_view *view,
 			  sentinel_publisher *publish, void *owner);
+/* These publish one event for a client that may have missed others (session.h "Catching up"): the
+ * switch from a former primary, if that is not the view's, and a +role-change. */
+void sentinel_event_switch(const struct sentinel_place *former, const struct sentinel_view *view,
+			   sentinel_publisher *publish, void *owner);
+void sentinel_event_role(const struct sentinel_view *view, sentinel_publisher *publish,
+			 void *owner);

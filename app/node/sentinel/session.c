@@ -1,6 +1,7 @@
 /* app/node/sentinel/session.c - the command table of the sentinel port, and its handlers. */
 #include "app/node/sentinel/session.h"
 
+#include <stdcountof.h>
 #include <stdio.h>
 
 #include "app/db/cmd/version.h"
@@ -124,7 +125,7 @@ run_hello(const struct request *r)
 	resp_array(w, 0);
 }
 
-/* No command lists the clients, so their names are not kept. */
+/* No command lists the clients or reads a key, so their names and options are not kept. */
 static void
 run_ok(const struct request *r)
 {
@@ -146,11 +147,26 @@ run_client_id(const struct request *r)
 }
 
 static void
+deliver(void *request, const struct sentinel_event *event)
+{
+	const struct request *r = request;
+	sentinel_session_deliver(r->session, r->view, event, r->w);
+}
+
+/* See rule "Catching up". */
+static void
 run_subscribe(const struct request *r)
 {
+	struct sentinel_session *s = r->session;
+	struct request to = *r;
+	bool heard_roles = sentinel_hears(&s->subscriptions, SENTINEL_ROLE);
 	const struct sentinel_names names = {r->argv + 1, r->argc - 1,
 					     span_is(r->argv[0], "psubscribe")};
-	sentinel_subscribe(&r->session->subscriptions, r->context->allocator, names, r->w);
+	sentinel_subscribe(&s->subscriptions, r->context->allocator, names, r->w);
+	if (s->told.port != 0)
+		sentinel_event_switch(&s->told, r->view, deliver, &to);
+	if (!heard_roles)
+		sentinel_event_role(r->view, deliver, &to);
 }
 
 static void
@@ -291,6 +307,8 @@ enum row_flag {
 	FOR_SUBSCRIBERS = 1,
 	NAMES_SET = 2, /* in argv[2] */
 	CLOSES = 4,
+	TELLS = 8,   /* the reply has the primary's address */
+	GREETS = 16, /* events may follow the reply, so even a subscriber waits for a primary */
 };
 
 struct row {
@@ -306,12 +324,13 @@ static void run_help(const struct request *r);
 /* A browser can be made to send POST or Host: to any port, with commands in the body. */
 static const struct row rows[] = {
 	/* clang-format off */
-	{"sentinel", "get-master-addr-by-name",  3, run_address,   0, "GET-MASTER-ADDR-BY-NAME <name>"},
-	{"sentinel", "get-primary-addr-by-name", 3, run_address,   0, NULL},
-	{"sentinel", "masters",                  2, run_primaries, 0, "MASTERS"},
-	{"sentinel", "primaries",                2, run_primaries, 0, NULL},
-	{"sentinel", "master",     3, run_primary,   NAMES_SET, "MASTER <name>"},
-	{"sentinel", "primary",    3, run_primary,   NAMES_SET, NULL},
+	{"sentinel", "get-master-addr-by-name",  3, run_address,   TELLS,
+	 "GET-MASTER-ADDR-BY-NAME <name>"},
+	{"sentinel", "get-primary-addr-by-name", 3, run_address,   TELLS, NULL},
+	{"sentinel", "masters",                  2, run_primaries, TELLS, "MASTERS"},
+	{"sentinel", "primaries",                2, run_primaries, TELLS, NULL},
+	{"sentinel", "master",     3, run_primary,   NAMES_SET | TELLS, "MASTER <name>"},
+	{"sentinel", "primary",    3, run_primary,   NAMES_SET | TELLS, NULL},
 	{"sentinel", "replicas",   3, run_replicas,  NAMES_SET, "REPLICAS <name>"},
 	{"sentinel", "slaves",     3, run_replicas,  NAMES_SET, NULL},
 	{"sentinel", "sentinels",  3, run_sentinels, NAMES_SET, "SENTINELS <name>"},
@@ -322,14 +341,16 @@ static const struct row rows[] = {
 	{"client",   "id",         2, run_client_id, 0, "ID"},
 	{"client",   "setname",    3, run_ok,        0, "SETNAME <name>"},
 	{"client",   "setinfo",    4, run_setinfo,   0, "SETINFO <attribute> <value>"},
+	{"client",   "tracking",  -3, run_ok,        0, "TRACKING <mode> [<option> ...]"},
+	{"client",   "no-evict",   3, run_ok,        0, "NO-EVICT <mode>"},
 	{"client",   "help",       2, run_help,      0, "HELP"},
 	{"hello",        NULL, -1, run_hello,       0, NULL},
 	{"auth",         NULL, -2, run_auth,        0, NULL},
 	{"role",         NULL,  1, run_role,        0, NULL},
 	{"info",         NULL, -1, run_info,        0, NULL},
 	{"ping",         NULL, -1, run_ping,        FOR_SUBSCRIBERS, NULL},
-	{"subscribe",    NULL, -2, run_subscribe,   FOR_SUBSCRIBERS, NULL},
-	{"psubscribe",   NULL, -2, run_subscribe,   FOR_SUBSCRIBERS, NULL},
+	{"subscribe",    NULL, -2, run_subscribe,   FOR_SUBSCRIBERS | GREETS, NULL},
+	{"psubscribe",   NULL, -2, run_subscribe,   FOR_SUBSCRIBERS | GREETS, NULL},
 	{"unsubscribe",  NULL, -1, run_unsubscribe, FOR_SUBSCRIBERS, NULL},
 	{"punsubscribe", NULL, -1, run_unsubscribe, FOR_SUBSCRIBERS, NULL},
 	{"quit",         NULL, -1, run_ok,          FOR_SUBSCRIBERS | CLOSES, NULL},
@@ -338,7 +359,7 @@ static const struct row rows[] = {
 	/* clang-format on */
 };
 
-#define ROWS_END (rows + sizeof(rows) / sizeof(rows[0]))
+#define ROWS_END (rows + countof(rows))
 
 static void
 run_help(const struct request *r)
@@ -382,6 +403,7 @@ static void
 run_row(const struct request *r, const struct row *row)
 {
 	char name[64];
+	uint32_t errors = r->w->errors;
 	snprintf(name, sizeof(name), "%s%s%s", row->command, row->subcommand != NULL ? "|" : "",
 		 row->subcommand != NULL ? row->subcommand : "");
 	if (row->arity > 0 ? (int)r->argc != row->arity : (int)r->argc < -row->arity)
@@ -395,6 +417,8 @@ run_row(const struct request *r, const struct row *row)
 		resp_error(r->w, "ERR No such master with that name");
 	else if (row->run != NULL)
 		row->run(r);
+	if ((row->flags & TELLS) && r->w->errors == errors)
+		r->session->told = sentinel_view_primary_place(r->view);
 }
 
 /* ---- the interface ---- */
@@ -432,11 +456,20 @@ sentinel_session_feed(struct sentinel_session *s, struct allocator *a, struct sp
 	return buffer_append(&s->input, a, bytes);
 }
 
+void
+sentinel_session_deliver(struct sentinel_session *s, const struct sentinel_view *view,
+			 const struct sentinel_event *event, struct resp_writer *w)
+{
+	sentinel_deliver(&s->subscriptions, event, w);
+	if (event->channel == SENTINEL_SWITCH && sentinel_hears(&s->subscriptions, SENTINEL_SWITCH))
+		s->told = sentinel_view_primary_place(view);
+}
+
 /* Returns SENTINEL_RAN if it has taken a request, which may be empty. */
 static enum sentinel_step
 parse(struct sentinel_session *s, struct allocator *a, struct resp_writer *w)
 {
-	static const struct resp_limits limits = {.bulk_max = INT32_MAX, .unauthenticated = true};
+	static const struct resp_limits limits = {.bulk_max = INT32_MAX};
 	struct resp_command command;
 	char text[RESP_TEXT_MAX];
 	if (s->parsed == s->input.len) {
@@ -450,13 +483,12 @@ parse(struct sentinel_session *s, struct allocator *a, struct resp_writer *w)
 					     s->argv, SENTINEL_ARGS_MAX, &command);
 	if (status == RESP_MORE && len < REQUEST_MAX)
 		return SENTINEL_NEEDS_INPUT;
-	if (status == RESP_MORE) {
+	if (status == RESP_MORE || status == RESP_WIDE) {
 		resp_error(w, "ERR Protocol error: too big request for the sentinel port");
 		return SENTINEL_CLOSES;
 	}
 	if (status != RESP_OK) {
-		resp_status_text(&s->parser, status == RESP_WIDE ? RESP_BAD_MBULK_UNAUTH : status,
-				 text);
+		resp_status_text(&s->parser, status, text);
 		resp_errorf(w, "ERR %s", text);
 		return SENTINEL_CLOSES;
 	}
@@ -477,7 +509,8 @@ sentinel_session_step(struct sentinel_session *s, const struct sentinel_context 
 	const struct row *row = find_row(&r);
 	unsigned flags = row != NULL ? row->flags : 0;
 	if (!sentinel_view_has_primary(r.view) &&
-	    (s->subscriptions.count == 0 || !(flags & FOR_SUBSCRIBERS)))
+	    (s->subscriptions.count == 0 ||
+	     (flags & (FOR_SUBSCRIBERS | GREETS)) != FOR_SUBSCRIBERS))
 		return SENTINEL_WAITS;
 	if (row != NULL)
 		run_row(&r, row);

@@ -3,18 +3,22 @@
  *
  * - Rule "Requests wait for a primary". While the view has none, a request waits. A null, an error
  *   or a primary that is flagged as down would each stop some library from asking the next
- *   sentinel. Only a subscriber may still send PING and QUIT, and change its subscriptions.
+ *   sentinel. Only a subscriber may still send PING and QUIT, and unsubscribe.
  * - Rule "Logins are checked late". AUTH always succeeds, because libraries send it with passwords
  *   of the old sentinels or of the data port. Only SENTINEL FAILOVER looks at the login.
  *   One that fails is forgotten, so each attempt needs its own AUTH, as at the data port.
- * - Every client has the parser's limits for unauthenticated clients.
+ * - Rule "Catching up". Some libraries move only on an event, and all members publish a switch at
+ *   the same moment. Jedis asks and then subscribes, so a new subscriber of +switch-master gets one
+ *   if it was last told of another primary. Lettuce asks on other connections, 5 s after an event.
+ *   So subscribers of +role-change get one at first, and whenever the port can answer again.
+ *   Rejected: +switch-master for every new subscriber. Older ioredis would reconnect on each.
  */
 #pragma once
 #include "app/db/store/buffer.h"
 #include "app/node/sentinel/subscriptions.h"
 #include "proto/resp/parser.h"
 
-#define SENTINEL_ARGS_MAX          10u
+#define SENTINEL_ARGS_MAX          (1 + SENTINEL_SUBSCRIPTIONS_MAX)
 #define SENTINEL_ERROR_IN_PROGRESS "INPROG Failover already in progress"
 
 struct sentinel_session {
@@ -22,6 +26,7 @@ struct sentinel_session {
 	uint8_t protocol;
 	bool keeps_fastest; /* its library asks all sentinels, and stays with the first to answer */
 	struct sentinel_subscriptions subscriptions;
+	struct sentinel_place told;   /* the primary in its last reply or event */
 	struct buffer user, password; /* of the last AUTH; user is empty without one */
 	struct buffer input;
 	size_t parsed; /* bytes of input */
@@ -56,6 +61,9 @@ void sentinel_session_free(struct sentinel_session *s, struct allocator *a);
 size_t sentinel_session_memory(const struct sentinel_session *s);
 /* Copies received bytes. Call it only after SENTINEL_NEEDS_INPUT. Returns false without memory. */
 bool sentinel_session_feed(struct sentinel_session *s, struct allocator *a, struct span bytes);
+/* Writes the messages for an event that has led to this view. */
+void sentinel_session_deliver(struct sentinel_session *s, const struct sentinel_view *view,
+			      const struct sentinel_event *event, struct resp_writer *w);
 /* Runs the next request. It sets w->protocol. */
 enum sentinel_step sentinel_session_step(struct sentinel_session *s,
 					 const struct sentinel_context *context,

@@ -130,6 +130,15 @@ sentinel_unsubscribe(struct sentinel_subscriptions *s, struct allocator *a,
 		confirm(w, command, NULL, s->count);
 }
 
+bool
+sentinel_hears(const struct sentinel_subscriptions *s, enum sentinel_channel channel)
+{
+	for (uint32_t i = 0; i < s->count; i++)
+		if ((s->all[i]->channels >> channel & 1) != 0)
+			return true;
+	return false;
+}
+
 void
 sentinel_deliver(const struct sentinel_subscriptions *s, const struct sentinel_event *event,
 		 struct resp_writer *w)

@@ -5,7 +5,7 @@
 
 struct allocator;
 
-#define SENTINEL_SUBSCRIPTIONS_MAX 16u
+#define SENTINEL_SUBSCRIPTIONS_MAX 64u /* Sentinel has about 45 channels */
 #define SENTINEL_CHANNEL_LEN_MAX   256u
 
 struct sentinel_subscriptions { /* all zero: none */
@@ -26,6 +26,8 @@ void sentinel_subscribe(struct sentinel_subscriptions *s, struct allocator *a,
 			struct sentinel_names names, struct resp_writer *w);
 void sentinel_unsubscribe(struct sentinel_subscriptions *s, struct allocator *a,
 			  struct sentinel_names names, struct resp_writer *w);
+/* Returns whether any subscription matches the channel. */
+bool sentinel_hears(const struct sentinel_subscriptions *s, enum sentinel_channel channel);
 /* Writes a message for each subscription that matches. */
 void sentinel_deliver(const struct sentinel_subscriptions *s, const struct sentinel_event *event,
 		      struct resp_writer *w);

@@ -17,6 +17,14 @@ sentinel_view_find(const struct sentinel_view *view, const char *id)
 	return NULL;
 }
 
+struct sentinel_place
+sentinel_view_primary_place(const struct sentinel_view *view)
+{
+	struct sentinel_place place = {.port = view->members[view->primary].port};
+	memcpy(place.host, view->members[view->primary].host, sizeof(place.host));
+	return place;
+}
+
 /* A replica replaces its primary no earlier than one shard timeout after such a beat. */
 static bool
 is_recent(const struct cluster *c, uint64_t beat_ms, uint64_t timeout_ms)
@@ -32,11 +40,11 @@ leads_by_beats(const struct cluster *c)
 	bool is_echoed = false;
 	for (unsigned i = 0; i < DETECTOR_REPLICAS_MAX; i++) {
 		const struct replica_watch *w = &c->detector.watches[i];
-		is_echoed |= w->replica != 0 && w->echoed.term != 0 &&
+		is_echoed |= w->replica != 0 && w->echoed.series != 0 &&
 			     sync_set_has(&report->roster.set, &c->nodes[w->replica].id) &&
 			     is_recent(c, w->echoed.sent_ms, w->echoed.timeout_ms);
 	}
-	return is_echoed && report->holds_lease && !report->starves;
+	return is_echoed && report->holds_lease && !recovery_is_starved(c);
 }
 
 static bool
@@ -44,7 +52,7 @@ follows_by_beats(const struct cluster *c)
 {
 	const struct suspicion *s = &c->detector.suspicion;
 	return c->facts->sync.record_ms != 0 && c->facts->sync.lease_until_ms != 0 &&
-	       s->term != 0 && is_recent(c, s->heard_ms, s->timeout_ms);
+	       s->series != 0 && is_recent(c, s->heard_ms, s->timeout_ms);
 }
 
 /* A restart extends lease_until_ms without a record, so the record's age counts too. */
@@ -96,6 +104,9 @@ describe(struct sentinel_member *m, const struct cluster *c, const struct node *
 		.sentinel_port = (uint16_t)(n->port + facts->port_offset),
 		.is_reachable = is_reachable(c, n, facts->down_after_ms),
 		.silent_ms = is_me ? 0 : elapsed(n->data_received_ms, c->facts->now_ms),
+		.asked_ms = n->ping_sent_ms != 0 ? elapsed(n->ping_sent_ms, c->facts->now_ms) : 0,
+		.is_unlisted = n->is_unlisted,
+		.priority = n->priority,
 		.offset = is_me ? c->facts->offset : n->offset,
 	};
 	memcpy(m->id, n->id.bytes, NODE_ID_LEN);
@@ -104,12 +115,19 @@ describe(struct sentinel_member *m, const struct cluster *c, const struct node *
 }
 
 static void
-settle(struct sentinel_member *m, const struct sentinel_view *named, uint64_t now_ms,
-       uint64_t settle_ms)
+settle(struct sentinel_member *m, bool is_primary, const struct sentinel_view *named,
+       uint64_t now_ms, uint64_t settle_ms)
 {
-	const struct sentinel_member *before = sentinel_view_find(named, m->id);
-	m->fit_since_ms = before != NULL && before->is_fit ? before->fit_since_ms : now_ms;
+	const struct sentinel_member *old = sentinel_view_find(named, m->id);
+	bool has_role = old != nullptr &&
+			((uint32_t)(old - named->members) == named->primary) == is_primary;
+	m->role_since_ms = has_role ? old->role_since_ms : now_ms;
+	m->fit_since_ms = has_role && old->is_fit == m->is_fit ? old->fit_since_ms : now_ms;
 	m->is_down = !m->is_fit || now_ms - m->fit_since_ms < settle_ms;
+	m->down_since_ms = has_role && old->is_down == m->is_down ? old->down_since_ms : now_ms;
+	m->reachable_since_ms = old != nullptr && old->is_reachable == m->is_reachable
+					? old->reachable_since_ms
+					: now_ms;
 }
 
 /* A node that learns its address from its peers has none at first, and names nobody until then. */
@@ -120,6 +138,7 @@ sentinel_view_make(struct sentinel_view *view, const struct sentinel_view *named
 	uint32_t primary = primary_to_name(c, facts, named->primary == 0);
 	const struct node *successor = NULL;
 	view->name = facts->name;
+	view->now_ms = c->facts->now_ms;
 	view->down_after_ms = facts->down_after_ms;
 	view->failover_timeout_ms = c->config.manual_failover_timeout_ms;
 	view->fails_over = c->manual.state != MANUAL_IDLE;
@@ -138,10 +157,11 @@ sentinel_view_make(struct sentinel_view *view, const struct sentinel_view *named
 		describe(m, c, n, facts);
 		m->is_fit &= i != primary;
 		m->is_reachable |= i == primary; /* it answers no PING during a slow command */
-		settle(m, named, c->facts->now_ms, facts->settle_ms);
+		settle(m, i == primary, named, c->facts->now_ms, facts->settle_ms);
 		if (i == primary)
 			view->primary = view->count;
-		if (m->is_fit && (successor == NULL || node_precedes(n, successor))) {
+		if (m->is_fit && n->priority != PRIORITY_NEVER &&
+		    (successor == NULL || node_precedes(n, successor))) {
 			successor = n;
 			view->successor = view->count;
 		}

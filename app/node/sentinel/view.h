@@ -31,18 +31,28 @@ struct sentinel_member {
 	bool is_reachable;
 	bool is_fit;  /* it is a replica in the synchronous set, and reachable */
 	bool is_down; /* as a replica (rule "Replicas come up late") */
-	uint64_t fit_since_ms;
+	bool is_unlisted;
+	int32_t priority; /* as in struct cluster_config */
+	/* When is_fit, is_down, is_reachable and its role last changed, as far as we have seen. */
+	uint64_t fit_since_ms, down_since_ms, reachable_since_ms, role_since_ms;
 	uint64_t silent_ms; /* the time since we last heard of it */
+	uint64_t asked_ms;  /* the age of our unanswered PING; 0: there is none */
 	uint64_t offset;
+};
+
+struct sentinel_place { /* a member's address for clients */
+	char host[BUS_NAME_MAX];
+	uint16_t port; /* 0: none */
 };
 
 struct sentinel_view {
 	const char *name; /* of the set */
-	uint64_t term;
+	uint64_t now_ms, term;
 	uint64_t down_after_ms, failover_timeout_ms;
-	bool fails_over;    /* a manual failover is under way */
-	uint32_t primary;   /* SENTINEL_NO_MEMBER: we can name none, and the rest means nothing */
-	uint32_t successor; /* the fit replica with the best priority, or SENTINEL_NO_MEMBER */
+	bool fails_over;  /* a manual failover is under way */
+	uint32_t primary; /* SENTINEL_NO_MEMBER: we can name none, and the rest means nothing */
+	/* The fit replica with the best priority, but not PRIORITY_NEVER; or SENTINEL_NO_MEMBER. */
+	uint32_t successor;
 	uint32_t count;
 	struct sentinel_member members[SENTINEL_MEMBERS_MAX]; /* the first is this node */
 };
@@ -62,6 +72,8 @@ void sentinel_view_make(struct sentinel_view *view, const struct sentinel_view *
 			const struct cluster *c, const struct sentinel_facts *facts);
 /* Returns the member with this id, or NULL. */
 const struct sentinel_member *sentinel_view_find(const struct sentinel_view *view, const char *id);
+/* The view must have a primary. */
+struct sentinel_place sentinel_view_primary_place(const struct sentinel_view *view);
 
 static inline bool
 sentinel_view_has_primary(const struct sentinel_view *view)

@@ -1,6 +1,7 @@
 /* app/node/wire/wire.c - sharing queues, and handing frames to their owners. */
 #include "app/node/wire/wire.h"
 
+#include <stdcountof.h>
 #include <stdio.h>
 #include <string.h>
 
@@ -75,7 +76,7 @@ wire_close(struct wire *wire)
 	for (unsigned to = 0; to < wire->lcores; to++) {
 		struct wire_lcore *at = &wire->at[to];
 		rte_pktmbuf_free_bulk(at->outbox, at->outbox_count);
-		for (unsigned r = 0; r < RTE_DIM(wire->rings[to]); r++) {
+		for (unsigned r = 0; r < countof(wire->rings[to]); r++) {
 			struct rte_mbuf *m;
 			struct rte_ring *ring = wire->rings[to][r];
 			while (ring != NULL && rte_ring_sc_dequeue(ring, (void **)&m) == 0)

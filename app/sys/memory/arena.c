@@ -3,13 +3,13 @@
 #include "app/sys/memory/arena.h"
 
 #include <errno.h>
+#include <stdcountof.h>
 #include <stdint.h>
 #include <stdlib.h>
 #include <string.h>
 #include <sys/mman.h>
 
 #include <jemalloc/jemalloc.h>
-#include <rte_lcore.h>
 #include <rte_malloc.h>
 
 #include "app/sys/memory/mapping.h"
@@ -92,10 +92,9 @@ map_metadata(struct arena *arena, size_t size)
 
 static void *
 extent_alloc(extent_hooks_t *hooks, void *new_addr, size_t size, size_t alignment, bool *zero,
-	     bool *commit, unsigned arena_index)
+	     bool *commit, unsigned)
 {
 	struct arena *arena = (struct arena *)hooks;
-	(void)arena_index;
 	*commit = true;
 	void *at = alignment == METADATA_ALIGNMENT && mapping_is_chosen()
 			   ? map_metadata(arena, size)
@@ -114,10 +113,9 @@ extent_alloc(extent_hooks_t *hooks, void *new_addr, size_t size, size_t alignmen
 }
 
 static bool
-extent_dalloc(extent_hooks_t *hooks, void *at, size_t size, bool committed, unsigned arena_index)
+extent_dalloc(extent_hooks_t *hooks, void *at, size_t size, bool, unsigned)
 {
 	struct arena *arena = (struct arena *)hooks;
-	(void)committed, (void)arena_index;
 	if (arena == &overdraft.arena)
 		overdraft_give(at, size);
 	else
@@ -132,29 +130,21 @@ extent_destroy(extent_hooks_t *hooks, void *at, size_t size, bool committed, uns
 }
 
 static bool
-extent_refuse(extent_hooks_t *hooks, void *at, size_t size, size_t offset, size_t length,
-	      unsigned arena_index)
+extent_refuse(extent_hooks_t *, void *, size_t, size_t, size_t, unsigned)
 {
-	(void)hooks, (void)at, (void)size, (void)offset, (void)length, (void)arena_index;
 	return true;
 }
 
 static bool
-extent_split(extent_hooks_t *hooks, void *at, size_t size, size_t size_a, size_t size_b,
-	     bool committed, unsigned arena_index)
+extent_split(extent_hooks_t *, void *, size_t, size_t, size_t, bool, unsigned)
 {
-	(void)hooks, (void)at, (void)size, (void)size_a, (void)size_b, (void)committed;
-	(void)arena_index;
 	return false;
 }
 
 /* Any neighbours may merge, because the pool takes back any range. */
 static bool
-extent_merge(extent_hooks_t *hooks, void *a, size_t size_a, void *b, size_t size_b, bool committed,
-	     unsigned arena_index)
+extent_merge(extent_hooks_t *, void *, size_t, void *, size_t, bool, unsigned)
 {
-	(void)hooks, (void)a, (void)size_a, (void)b, (void)size_b, (void)committed;
-	(void)arena_index;
 	return false;
 }
 
@@ -216,10 +206,9 @@ alloc_outside_area(size_t size, int flags)
 }
 
 static bool
-arena_close_area(struct allocator *a, size_t holes)
+arena_close_area(struct allocator *, size_t holes)
 {
 	size_t stuck = atomic_exchange(&overdraft.stuck, 0);
-	(void)a;
 	if (!pages_close_area(stuck, holes) && (stuck == 0 || !pages_close_area(0, holes)))
 		return false;
 	free_plugs(); /* of the area that it replaces */
@@ -227,9 +216,8 @@ arena_close_area(struct allocator *a, size_t holes)
 }
 
 static void
-arena_open_area(struct allocator *a)
+arena_open_area(struct allocator *)
 {
-	(void)a;
 	pages_open_area();
 	free_plugs();
 }
@@ -380,7 +368,7 @@ static bool
 query_utilization(const struct arena *arena, void *at, struct utilization *u)
 {
 	size_t size = sizeof(*u);
-	return mallctlbymib(arena->query, RTE_DIM(arena->query), u, &size, &at, sizeof(at)) == 0;
+	return mallctlbymib(arena->query, countof(arena->query), u, &size, &at, sizeof(at)) == 0;
 }
 
 static bool
@@ -522,7 +510,7 @@ open_cache(struct allocator *a, struct arena *arena, bool owns_arena, bool moves
 	cache->arena = arena;
 	cache->owns_arena = owns_arena;
 	cache->flags = with_cache(cache);
-	for (size_t i = 0; i < RTE_DIM(cache->usable); i++)
+	for (size_t i = 0; i < countof(cache->usable); i++)
 		cache->usable[i] = (uint16_t)nallocx((i + 1) * SIZE_STEP, 0);
 	*a = (struct allocator){.alloc = arena_alloc,
 				.resize = arena_resize,
@@ -567,7 +555,7 @@ arena_allocator_init(struct allocator *a, int socket_id, size_t reserve)
 		return -ENOMEM;
 	}
 	overdraft.account.node_grows = mapping_is_chosen();
-	size_t size = RTE_DIM(arena->query);
+	size_t size = countof(arena->query);
 	bool moves = mallctlnametomib("experimental.utilization.query", arena->query, &size) == 0;
 	int rc = create_arena(arena);
 	return rc == 0 ? open_cache(a, arena, true, moves) : rc;

@@ -5,17 +5,15 @@
 #include <stdint.h>
 
 int
-arena_allocator_init(struct allocator *a, int socket_id, size_t reserve)
+arena_allocator_init(struct allocator *a, int, size_t)
 {
-	(void)socket_id, (void)reserve;
 	allocator_init_libc(a);
 	return 0;
 }
 
 int
-arena_allocator_share(struct allocator *a, const struct allocator *first)
+arena_allocator_share(struct allocator *a, const struct allocator *)
 {
-	(void)first;
 	allocator_init_libc(a);
 	return 0;
 }
@@ -37,16 +35,14 @@ arena_fault_ahead(void)
 }
 
 int
-arena_open_overdraft(size_t size)
+arena_open_overdraft(size_t)
 {
-	(void)size;
 	return 0;
 }
 
 void
-arena_allocator_close(struct allocator *a)
+arena_allocator_close(struct allocator *)
 {
-	(void)a;
 }
 
 bool

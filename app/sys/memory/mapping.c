@@ -2,7 +2,6 @@
  * writable. RLIMIT_AS counts reserved addresses too, so under it each block is mapped by itself. */
 #include "app/sys/memory/mapping.h"
 
-#include <stdatomic.h>
 #include <stdint.h>
 #include <sys/mman.h>
 

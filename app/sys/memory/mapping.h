@@ -19,7 +19,7 @@ const char *mapping_remedy(void);
 void *mapping_open(size_t *size);
 /* Returns the next block, or NULL if the limits refuse it. size is a multiple of PURGE_WINDOW.
  * One thread at a time may call it. */
-void *mapping_grow(size_t size);
+[[nodiscard]] void *mapping_grow(size_t size);
 /* Returns how much the mapping can hold within the present limits of the machine, the cgroup and
  * the process. From now on, mapping_grow() leaves the heap its room under those limits
  * (reservation.h). It reads files. */

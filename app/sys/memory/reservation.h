@@ -18,4 +18,4 @@ enum reservation_kind {
 };
 
 /* Returns zeroed pages for munmap(), or NULL if the limits do not allow them. */
-void *reservation_map(size_t size, enum reservation_kind kind);
+[[nodiscard]] void *reservation_map(size_t size, enum reservation_kind kind);

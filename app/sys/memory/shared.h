@@ -5,7 +5,7 @@
 #include <sys/mman.h>
 
 /* Returns zeroed pages that cost nothing until they are used, or NULL. */
-static inline void *
+[[nodiscard]] static inline void *
 shared_map(size_t size)
 {
 	void *at = mmap(NULL, size, PROT_READ | PROT_WRITE,

@@ -7,7 +7,6 @@
 #include <stdio.h>
 #include <string.h>
 
-#include "app/db/config/config.h"
 #include "app/db/config/passwords.h"
 #include "app/db/config/ports.h"
 #include "app/sys/threads/resolver.h"

@@ -3,13 +3,13 @@
 
 #include <dirent.h>
 #include <fcntl.h>
+#include <stdcountof.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
 #include <sys/file.h>
 #include <unistd.h>
 
-#include <rte_common.h>
 #include <rte_pci.h>
 
 #include "app/sys/process/eal_option.h"
@@ -77,7 +77,7 @@ verbs_module(const char *driver)
 {
 	static const char *const modules[][2] = {
 		{"mlx5_core", "mlx5_ib"}, {"mlx4_core", "mlx4_ib"}, {"mana", "mana_ib"}};
-	for (size_t i = 0; i < RTE_DIM(modules); i++)
+	for (size_t i = 0; i < countof(modules); i++)
 		if (strcmp(driver, modules[i][0]) == 0)
 			return modules[i][1];
 	return NULL;

@@ -15,6 +15,7 @@
 #include <sched.h>
 #include <setjmp.h>
 #include <signal.h>
+#include <stdcountof.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
@@ -106,9 +107,8 @@ static struct {
 /* NOLINTEND(cppcoreguidelines-avoid-non-const-global-variables) */
 
 static void
-add_inherited(int fd, const void *unused)
+add_inherited(int fd, const void *)
 {
-	(void)unused;
 	if (inherited.count < INHERITED_MAX)
 		inherited.fds[inherited.count++] = fd;
 }
@@ -257,7 +257,7 @@ handle_faults(void (*handler)(int))
 	static const int numbers[] = {SIGSEGV, SIGBUS, SIGILL, SIGFPE, SIGABRT};
 	sigset_t faults;
 	sigemptyset(&faults);
-	for (size_t i = 0; i < sizeof(numbers) / sizeof(numbers[0]); i++) {
+	for (size_t i = 0; i < countof(numbers); i++) {
 		signal(numbers[i], SIG_IGN); /* discards one that was sent while the node ran */
 		signal(numbers[i], handler);
 		sigaddset(&faults, numbers[i]);
@@ -412,7 +412,7 @@ host(void *keeper)
 	sigfillset(&all);
 #ifdef __SANITIZE_ADDRESS__ /* it cannot report a fault whose signal is blocked */
 	static const int faults[] = {SIGSEGV, SIGBUS, SIGILL, SIGFPE, SIGTRAP};
-	for (size_t i = 0; i < sizeof(faults) / sizeof(faults[0]); i++)
+	for (size_t i = 0; i < countof(faults); i++)
 		sigdelset(&all, faults[i]);
 #endif
 	pthread_sigmask(SIG_SETMASK, &all, NULL);

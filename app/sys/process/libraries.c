@@ -40,10 +40,9 @@ has_writable(const struct dl_phdr_info *library, uintptr_t from, uintptr_t to)
 
 /* The first segment goes last, because it holds the list of segments. */
 static int
-release(struct dl_phdr_info *library, size_t size, void *unused)
+release(struct dl_phdr_info *library, size_t, void *)
 {
 	uintptr_t page = (uintptr_t)getpagesize();
-	(void)size, (void)unused;
 	if (library->dlpi_name[0] != '/' || has_relocated_code(library))
 		return 0;
 	for (unsigned i = library->dlpi_phnum; i-- > 0;) {

@@ -8,7 +8,6 @@
 
 #include <rte_eal.h>
 #include <rte_malloc.h>
-#include <rte_memory.h>
 
 #include "app/sys/memory/memory_limits.h"
 #include "app/sys/process/kernel_file.h"

@@ -81,8 +81,12 @@ include(struct config *config, struct config_files *files, const struct config_p
 	bool done = true;
 	if (result == CONFIG_PATH_ERROR)
 		done = report(files, place, files->check ? NULL : CANNOT_OPEN, text, error);
-	else if (result == CONFIG_PATH_WARNING)
+	else if (result != CONFIG_PATH_CLEAR)
 		done = keep_warning(files, place, text, error);
+	if (result == CONFIG_PATH_NO_FOLDER) {
+		files->absent_place = *place;
+		memcpy(files->absent_include, text, sizeof(text));
+	}
 	for (size_t i = 0; i < found.gl_pathc && done; i++)
 		done = read_file(config, files, found.gl_pathv[i], error);
 	globfree(&found);
@@ -354,6 +358,21 @@ take_protection(struct config *config, struct config_files *files, char *error)
 	return report(files, &(struct config_place){0, 0}, NULL, text, error);
 }
 
+/* A template may include a folder that most hosts lack. But it may also be a volume that is not
+ * mounted, and have the password. */
+static bool
+take_absent_include(const struct config *config, struct config_files *files, char *error)
+{
+	char text[2 * CONFIG_WARNING_MAX];
+	if (files->absent_include[0] == '\0' || config->protected_mode ||
+	    config->default_user != DEFAULT_NOPASS)
+		return true;
+	snprintf(text, sizeof(text),
+		 "%s, and the node would be open without a password. Mount or create the folder",
+		 files->absent_include);
+	return report(files, &files->absent_place, NULL, text, error);
+}
+
 bool
 config_load(struct config *config, struct config_files *files, int argc, char **argv,
 	    char error[CONFIG_LOAD_ERROR_MAX])
@@ -370,7 +389,8 @@ config_load(struct config *config, struct config_files *files, int argc, char **
 	struct load load = {files, config->aclfile, error, false};
 	files->requirepass_is_unused = !config_check_users(
 		config, &files->commands, (struct acl_reporter){report_user_problem, &load});
-	return !load.stopped && take_protection(config, files, error);
+	return !load.stopped && take_protection(config, files, error) &&
+	       take_absent_include(config, files, error);
 }
 
 static void
@@ -412,22 +432,6 @@ config_files_free(struct config_files *files)
 
 /* ---- --check ---- */
 
-/* Whether a file can be written, or made. errno says why not. */
-static bool
-may_write(const char *path)
-{
-	char folder[DISK_PATH_MAX];
-	if (folder_access(path, W_OK) == 0)
-		return true;
-	if (errno != ENOENT)
-		return false;
-	snprintf(folder, sizeof(folder), "%s", path);
-	char *slash = strrchr(folder, '/');
-	if (slash != NULL)
-		slash[1] = '\0';
-	return folder_access(folder, W_OK | X_OK) == 0;
-}
-
 /*
  * Checks access to files that another user may own, as after a move from redis-server. The result
  * holds for the user who runs --check: the service's user may have fewer rights than root.
@@ -437,13 +441,8 @@ check_access(const struct config *config, struct config_files *files)
 {
 	char path[DISK_PATH_MAX];
 	folder_path(path, config->dir, config->logfile);
-	if (config->logfile[0] != '\0' && !may_write(path)) {
+	if (config->logfile[0] != '\0' && !folder_may_write(path)) {
 		printf("Can't open the log file %s: %s\n", path, rte_strerror(errno));
-		files->errors++;
-	}
-	folder_path(path, config->dir, config->dbfilename);
-	if (folder_access(path, R_OK) != 0 && errno != ENOENT) {
-		printf("%s is not loaded: %s\n", path, rte_strerror(errno));
 		files->errors++;
 	}
 	if (folder_access(config->dir, W_OK | X_OK) != 0)

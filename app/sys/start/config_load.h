@@ -4,8 +4,8 @@
  *     [FILE] [--config FILE] --name value ...  --config_load()--> struct config, judged as a whole
  *
  * An include may be a pattern (conf.d/ *.conf). As in Redis, a pattern may match nothing, but a
- * file that is named must exist. config_path.h says where relative names lead. Later directives
- * override earlier ones.
+ * file that is named must exist. So must a pattern's folder, if the node would be open without a
+ * password. config_path.h says where relative names lead. Later directives override earlier ones.
  */
 #pragma once
 #include "app/db/acl/catalog.h"
@@ -24,6 +24,9 @@ struct config_files {
 	struct acl_catalog commands;   /* the caller sets it, for user and rename-command */
 	bool requirepass_is_unused;    /* the default user has other passwords, or is disabled */
 	struct bind_list bind;
+	/* These describe the last pattern whose folder does not exist. Empty: there is none. */
+	char absent_include[CONFIG_WARNING_MAX];
+	struct config_place absent_place;
 };
 
 /* Reads all options, before EAL starts. config comes from config_init(), and files is zeroed

@@ -167,7 +167,7 @@ exit_with(const char *error)
  * library: their words would be lost with the temporary file. A handler of SIGABRT, so it uses
  * nothing that takes a lock. */
 static void
-on_abort(int signal)
+on_abort(int)
 {
 	char error[EAL_NOISE_MAX] = "EAL initialization failed: ";
 	size_t used = strlen(error);
@@ -175,7 +175,6 @@ on_abort(int signal)
 	ssize_t n = lseek(capture()->output.fd, 0, SEEK_SET) < 0
 			    ? 0
 			    : read(capture()->output.fd, noise, sizeof(error) - used - 1);
-	(void)signal;
 	noise[n > 0 ? n : 0] = '\0';
 	const char *panic = strstr(noise, "PANIC in ");
 	if (panic != NULL) {
@@ -194,20 +193,18 @@ on_abort(int signal)
 /* EAL has failed, but its threads go on and may meet the same trouble: main() is about to tell the
  * reason, and to end the process. */
 static void
-on_late_abort(int signal)
+on_late_abort(int)
 {
 	const struct timespec second = {.tv_sec = 1};
-	(void)signal;
 	nanosleep(&second, NULL);
 	_exit(EXIT_FAILURE);
 }
 
 /* Since DPDK 25.11, EAL calls exit() for an option that it cannot parse. */
 static void
-on_exit_in_eal(int status, void *unused)
+on_exit_in_eal(int status, void *)
 {
 	char noise[EAL_NOISE_MAX], error[EAL_ERROR_MAX];
-	(void)unused;
 	if (!capture()->initializing || status == EXIT_SUCCESS)
 		return;
 	ssize_t n = pread(capture()->output.fd, noise, sizeof(noise) - 1, 0);

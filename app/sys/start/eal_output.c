@@ -1,6 +1,7 @@
 /* app/sys/start/eal_output.c - a table of DPDK's messages, each with what to do about it. */
 #include "app/sys/start/eal_output.h"
 
+#include <stdcountof.h>
 #include <string.h>
 #include <unistd.h>
 
@@ -92,7 +93,7 @@ static const struct {
 static const char *
 known_cause(const char *noise)
 {
-	for (size_t i = 0; i < sizeof(causes) / sizeof(causes[0]); i++)
+	for (size_t i = 0; i < countof(causes); i++)
 		if (strstr(noise, causes[i].said) != NULL)
 			return causes[i].means;
 	return NULL;

@@ -8,6 +8,7 @@
 #include <linux/capability.h>
 #include <mntent.h>
 #include <pwd.h>
+#include <stdcountof.h>
 #include <stdlib.h>
 #include <string.h>
 #include <sys/resource.h>
@@ -108,7 +109,7 @@ wanted_mb(const struct check *c)
 {
 	static const enum eal_option options[] = {EAL_MEMORY, EAL_SOCKET_MEMORY};
 	uint64_t sum = 0;
-	for (size_t i = 0; i < sizeof(options) / sizeof(options[0]); i++)
+	for (size_t i = 0; i < countof(options); i++)
 		for (const char *at = value_of(c, options[i]); at != NULL; at = strchr(at, ',')) {
 			at += *at == ',';
 			sum += strtoul(at, NULL, 10);

@@ -2,6 +2,7 @@
 #include "app/sys/start/ulimits.h"
 
 #include <pthread.h>
+#include <stdcountof.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <sys/eventfd.h>
@@ -36,16 +37,14 @@ struct need {
 };
 
 static rlim_t
-missing_addresses(rlim_t limit)
+missing_addresses(rlim_t)
 {
-	(void)limit;
 	return ROOM_MIN - RTE_MIN(ROOM_MIN, limits_free_addresses());
 }
 
 static rlim_t
-missing_data(rlim_t limit)
+missing_data(rlim_t)
 {
-	(void)limit;
 	return ROOM_MIN - RTE_MIN(ROOM_MIN, limits_free_commitment());
 }
 
@@ -116,7 +115,7 @@ prepare_stacks(void)
 bool
 ulimits_check(char *error, size_t size)
 {
-	for (size_t i = 0; i < RTE_DIM(needs); i++)
+	for (size_t i = 0; i < countof(needs); i++)
 		if (!satisfy(&needs[i], error, size))
 			return false;
 	return true;
@@ -125,7 +124,7 @@ ulimits_check(char *error, size_t size)
 bool
 ulimits_leave_room(char *error, size_t size)
 {
-	for (const struct need *need = needs; need < needs + RTE_DIM(needs); need++) {
+	for (const struct need *need = needs; need < needs + countof(needs); need++) {
 		struct rlimit limit;
 		if (getrlimit(need->resource, &limit) < 0 || limit.rlim_cur == RLIM_INFINITY)
 			continue;
@@ -140,7 +139,7 @@ void
 ulimits_log_warnings(void)
 {
 	char message[MESSAGE_MAX];
-	for (size_t i = 0; i < RTE_DIM(needs); i++)
+	for (size_t i = 0; i < countof(needs); i++)
 		if (!allows(&needs[i], needs[i].ample, message, sizeof(message)))
 			log_warning("The start may fail, because %s", message);
 }

@@ -7,6 +7,7 @@
 #include <setjmp.h>
 #include <signal.h>
 #include <stdatomic.h>
+#include <stdcountof.h>
 #include <string.h>
 #include <sys/eventfd.h>
 #include <sys/prctl.h>
@@ -210,7 +211,7 @@ crash_install(void (*report)(const struct crash *crash))
 	state->crash.pid = getpid();
 	state->ends_helpers = crash_ends_helpers();
 	crash_prepare_thread(NULL);
-	for (size_t i = 0; i < sizeof(fatal) / sizeof(fatal[0]); i++) {
+	for (size_t i = 0; i < countof(fatal); i++) {
 		struct sigaction *before = &state->before[fatal[i]];
 		if (sigaction(fatal[i], NULL, before) == 0 && before->sa_handler != SIG_IGN)
 			sigaction(fatal[i], &action, NULL);

@@ -12,9 +12,8 @@ struct disk {
 };
 
 static void
-run(void *waker, void *job)
+run(void *, void *job)
 {
-	(void)waker;
 	((struct disk_job *)job)->run(job);
 }
 

@@ -46,11 +46,11 @@ struct disk_replace { /* must begin with job */
 /* Starts the helper thread. waker is woken when a job is done. A background helper has long jobs,
  * and lets other threads on its core go first. Returns NULL, with errno, if there is no memory or
  * thread. */
-struct disk *disk_create(struct idle *waker, bool background);
+[[nodiscard]] struct disk *disk_create(struct idle *waker, bool background);
 /* Waits for the jobs under way, and ends the thread. disk may be NULL. */
 void disk_destroy(struct disk *disk);
 /* Hands a job to the helper. Returns false if too many are under way: try again later. */
-bool disk_submit(struct disk *disk, struct disk_job *job);
+[[nodiscard]] bool disk_submit(struct disk *disk, struct disk_job *job);
 /* Returns the next finished job, or NULL. */
 struct disk_job *disk_done(struct disk *disk);
 /* Returns whether disk_done() has a job. The lcore asks before it sleeps. */

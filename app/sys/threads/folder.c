@@ -360,3 +360,48 @@ folder_exchange(const char *one, const char *other)
 	const struct place a = acquire(one), b = acquire(other);
 	return release(a, release(b, renameat2(a.fd, a.name, b.fd, b.name, RENAME_EXCHANGE)));
 }
+
+/* ---- what is in the way ---- */
+
+static bool
+has_name(const char *path)
+{
+	const struct place at = acquire(path);
+	struct stat status;
+	return release(at, fstatat(at.fd, at.name, &status, AT_SYMLINK_NOFOLLOW)) == 0;
+}
+
+const char *
+folder_obstacle(const char *path, int mode)
+{
+	char part[DISK_PATH_MAX];
+	if (folder_access(path, mode) == 0)
+		return nullptr;
+	if (errno != ENOENT)
+		return strerrordesc_np(errno);
+	snprintf(part, sizeof(part), "%s", path);
+	while (!has_name(part)) {
+		char *slash = strrchr(part, '/');
+		if (slash == nullptr)
+			return nullptr;
+		*slash = '\0';
+	}
+	return folder_access(part, F_OK) == 0
+		       ? nullptr
+		       : "a symbolic link leads nowhere. Mount its target, or remove the link";
+}
+
+bool
+folder_may_write(const char *path)
+{
+	char folder[DISK_PATH_MAX];
+	if (folder_access(path, W_OK) == 0)
+		return true;
+	if (errno != ENOENT)
+		return false;
+	snprintf(folder, sizeof(folder), "%s", path);
+	char *slash = strrchr(folder, '/');
+	if (slash != NULL)
+		slash[1] = '\0';
+	return folder_access(slash != NULL ? folder : ".", W_OK | X_OK) == 0;
+}

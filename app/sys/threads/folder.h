@@ -51,6 +51,12 @@ int folder_pin(const char **path);
  * Without /proc it returns dir. */
 const char *folder_alias(const char *dir);
 
+/* Returns nullptr if access() allows the mode, or if the file is known not to exist. Otherwise it
+ * returns what is in the way, such as missing rights or a link that leads nowhere. */
+const char *folder_obstacle(const char *path, int mode);
+/* Returns whether a file can be written, or made. errno says why not. */
+bool folder_may_write(const char *path);
+
 /* These return what the C library's functions do. The node's files hold keys and passwords, so
  * whatever they create, open for writing or give a name keeps only FOLDER_RIGHTS. */
 int folder_open(const char *path, int flags, mode_t mode);

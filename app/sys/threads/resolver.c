@@ -1,7 +1,6 @@
 /* app/sys/threads/resolver.c - a table of names under one mutex, which callers only try to take. */
 #include "app/sys/threads/resolver.h"
 
-#include <arpa/inet.h>
 #include <netdb.h>
 #include <pthread.h>
 #include <string.h>

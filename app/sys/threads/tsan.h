@@ -15,9 +15,8 @@
 void tsan_show_pool(const struct rte_mempool *pool);
 #else
 static inline void
-tsan_show_pool(const struct rte_mempool *pool)
+tsan_show_pool(const struct rte_mempool *)
 {
-	(void)pool;
 }
 #endif
 

@@ -399,9 +399,10 @@ groups:
         labels: {severity: info, risk: members_without_key}
         annotations:
           summary: >-
-            Some members have no key, so the password does not protect the cluster bus. Replace or
-            upgrade the members that run Redis, Valkey or Pollis 0.4.0, and let only cluster nodes
-            reach the bus ports until then. Remove dead ones with CLUSTER FORGET.
+            Some members do not prove a key on every link, so the password does not protect the
+            cluster bus. Replace or upgrade the members that run Redis, Valkey or Pollis 0.5.0, and
+            let only cluster nodes reach the bus ports until then. Remove dead ones with CLUSTER
+            FORGET.
 
       # end risks
 

@@ -1,6 +1,8 @@
 """Advisories about the arguments of commands, and about ACL rules."""
 from advisory_servers import INT32_MAX, INT64_MAX, also_on, everywhere, server
 
+from lab import wait_until
+
 
 @everywhere
 def test_huge_offsets_and_counts_are_refused_or_clamped(kind):
@@ -177,3 +179,34 @@ def test_repeated_options_and_names_like_options_hide_no_key(kind):
         assert c.ask("GEORADIUS own 0 0 1 km STORE own STORE STORE") == 0
         for line in denied:
             assert str(c.ask(line)).startswith("NOPERM"), line
+
+
+@also_on()
+def test_a_negative_number_of_fields_is_refused(kind):
+    """Stock has the fix from Valkey 9.1.5 on."""
+    with server(kind) as c:
+        for fields in (f"{-INT64_MAX - 1}", f"{-INT64_MAX - 1} f v", f"{-INT64_MAX} f v"):
+            assert c.ask(f"HSETEX k FNX EX 100 FIELDS {fields}").startswith("ERR")
+        assert c.ask("EXISTS k") == 0
+
+
+@also_on()
+def test_a_function_cannot_change_the_role_of_its_node(kind):
+    library = "#!lua name=l\nredis.register_function('f', function() return redis.call('cluster', 'replicate', 'no', 'one') end)"
+    with server(kind, "--cluster-enabled", "yes") as c:
+        c.call("CLUSTER", "ADDSLOTSRANGE", 0, 16383)
+        wait_until(lambda: b"cluster_state:ok" in c.call("CLUSTER", "INFO"), "the cluster is up")
+        c.call("FUNCTION", "LOAD", library)
+        assert "not supported inside a script" in c.ask("FCALL f 0")
+        assert len(c.ask("FUNCTION LIST")) == 1
+
+
+@also_on()
+def test_a_deleted_user_gains_no_rights_in_its_transaction(kind):
+    """Stock has the fix from Redis 8.8.6 on."""
+    with server(kind) as c, c.another() as user:
+        c.call("ACL", "SETUSER", "u", "on", "nopass", "+@all", "~own")
+        user.call("AUTH", "u", "x")
+        user.send(["MULTI"], ["ACL", "DELUSER", "u"], ["EVAL", "redis.call('set', 'other', 1)", 0], ["EXEC"])
+        wait_until(lambda: c.ask("ACL USERS") == [b"default"], "the user is deleted")
+        assert c.ask("EXISTS other") == 0

@@ -176,6 +176,7 @@ def test_a_full_sync_does_not_free_a_running_function(kind):
             for caller in callers:
                 primary.config_set("repl-diskless-sync-delay", 1000)
                 c.call("FUNCTION", "LOAD", "REPLACE", LIBRARY % "while true do redis.call('GET', 'k') end")
+                c.call("SET", "k", 1)  # a replica without keys runs no function
                 c.call("REPLICAOF", KERNEL_IP, started.port)
                 wait_until(lambda: "wait_bgsave" in str(primary.info("replication")), "it asks for a full sync")
                 caller.send(["FCALL_RO", "f", 0])

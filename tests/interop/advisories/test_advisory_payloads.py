@@ -120,3 +120,14 @@ def test_the_name_of_a_slot_import_in_a_file_may_have_any_length(kind, tmp_path)
     (tmp_path / "dump.rdb").write_bytes(rdb(b"VALKEY080", *imports, b"\0\1k\1v"))
     with server(kind, "--cluster-enabled", "yes", "--dir", str(tmp_path)) as c:
         wait_until(lambda: c.ask("DBSIZE") == 1, "the key is loaded")
+
+
+@also_on()
+def test_a_payload_may_not_repeat_an_expired_field(kind):
+    """Stock has the fix from Valkey 9.1.5 on."""
+    with server(kind) as c:
+        for second, is_valid in ((b"g", True), (b"f", False)):
+            fields = [string(b"f") + string(b"v") + TIME, string(second) + string(b"v") + TIME, string(b"h") + string(b"v") + b"\xff" * 8]
+            value = b"\x16" + counted(fields) + struct.pack("<H", 80)
+            assert c.ask("RESTORE k 0", value + struct.pack("<Q", crc64(value)), "REPLACE") == (b"OK" if is_valid else BAD)
+            assert c.ask("HGETALL k") == [b"h", b"v"]

@@ -1,4 +1,5 @@
 """The guard of the bus splits no cluster, and each node that it refuses is admitted by one command."""
+import os
 import pathlib
 import re
 import signal
@@ -14,7 +15,7 @@ CRASH = signal.SIGKILL
 
 
 def old_builds(*nodes):
-    return dict.fromkeys(nodes, release.node_build(release.V0_4_0))
+    return dict.fromkeys(nodes, release.node_build(release.LAST))
 
 
 def nodes_conf(lab, who):
@@ -52,6 +53,24 @@ def test_links_may_come_from_another_address():
         lab.await_whole()
 
 
+def test_a_member_that_was_reached_directly_may_move_behind_a_nat():
+    """It announces the address that the others dial, and its links come from a third one."""
+    def prepare(lab):
+        lab.network.on_kernel.update((1, 2))
+
+    with Guarded(2, network=Routers, prepare=prepare) as lab:
+        lab.found(1, 2)
+        wait_until(lambda: " direct\n" in nodes_conf(lab, 1).read_text(), "1 has reached 2 directly")
+        lab.kill(2)
+        public, inner = lab.address(2)[0], "10.79.2.3"
+        lab.network.namespace(2).ip("addr", "add", f"{inner}/24", "dev", "wire")
+        translate(("prerouting", f"ip daddr {public} dnat to {inner}"), ("postrouting", "masquerade"))
+        lab.ask(1, "CONFIG", "SET", "cluster-announce-ip", lab.address(1)[0])
+        lab.directives[2] = ["--requirepass", PASSWORD, "--cluster-announce-ip", public]
+        lab.start(2)
+        lab.await_whole()
+
+
 def test_a_node_behind_a_nat_needs_no_announced_address():
     """Only a node on the kernel's sockets announces none. It is behind 10.79.99.2."""
     def prepare(lab):
@@ -66,19 +85,6 @@ def test_a_node_behind_a_nat_needs_no_announced_address():
         for who in 1, 2:
             lab.recover("kill", who)
             lab.await_whole()
-
-
-def test_a_primary_restarts_as_valkey_on_its_own_files():
-    with Guarded(3, stock=1, spares=["r1"]) as lab:
-        lab.found(1, 2, 3)
-        lab.ask(2, "SAVE")
-        lab.replace(2, "r1")
-        lab.await_whole()
-        assert lab.ask("r1", "DBSIZE") == 1
-        wait_until(lambda: lab.id_of("r1") in (lab.risk(1, "members_without_key") or ""), "the risk names it")
-        lab.replace("r1", 2)
-        lab.await_whole()
-        wait_until(lambda: lab.risk(1, "members_without_key") is None, "it has a key again")
 
 
 @pytest.mark.parametrize("command", ["CONFIG SET requirepass other", "ACL SETUSER default resetpass >other"])
@@ -258,6 +264,15 @@ def test_a_rolling_upgrade_and_the_way_back_need_no_step():
         assert [lab.ask(who, "DBSIZE") for who in lab.members] == [1] * 4
 
 
+def test_going_back_to_the_last_release_at_a_new_address_needs_no_step():
+    with Guarded(4, spares=[4], own_builds=old_builds(4)) as lab:
+        lab.found(1, 2, replicas=[3])
+        await_keys(lab)
+        lab.replace(3, 4, 53)
+        lab.await_whole()
+        wait_until(lambda: lab.is_in_sync(4), "it replicates")
+
+
 # ---- one extra command ----
 
 def test_a_stock_node_joins_after_the_printed_command():
@@ -275,16 +290,40 @@ def test_a_stock_node_joins_after_the_printed_command():
         wait_until(lambda: lab.is_in_sync("r1") and lab.risk(1, "bus_refusals") is None, "it replicates, and the risk has ended")
 
 
-@pytest.mark.parametrize("program", ["r1", 4], ids=["valkey", "0.4.0"])
-def test_going_back_at_a_new_address_needs_the_printed_command(program):
-    with Guarded(4, stock=1, spares=[4, "r1"], own_builds=old_builds(4)) as lab:
+def test_a_primary_that_restarts_as_valkey_needs_the_printed_command_at_one_member():
+    with Guarded(3, stock=1, spares=["r1"]) as lab:
+        lab.found(1, 2, 3)
+        lab.ask(2, "SAVE")
+        lab.replace(2, "r1")
+        lab.ask(3, *lab.printed_cure(3))
+        lab.await_whole()
+        assert lab.ask("r1", "DBSIZE") == 1
+        wait_until(lambda: lab.id_of("r1") in (lab.risk(1, "members_without_key") or ""), "the risk names it")
+        lab.replace("r1", 2)
+        lab.await_whole()
+        wait_until(lambda: lab.risk(1, "members_without_key") is None, "it has a key again")
+
+
+def test_a_member_that_has_lost_its_key_needs_the_printed_command_at_one_member():
+    with Guarded(3) as lab:
+        lab.found(1, 2, 3)
+        await_keys(lab)
+        lab.stop(2)
+        nodes_conf(lab, 2).write_text(re.sub(r"vars secretKey .*\n", "", nodes_conf(lab, 2).read_text()))
+        lab.start(2)
+        lab.ask(3, *lab.printed_cure(3))
+        lab.await_whole()
+
+
+def test_going_back_to_stock_at_a_new_address_needs_the_printed_command():
+    with Guarded(3, stock=1, spares=["r1"]) as lab:
         lab.found(1, 2, replicas=[3])
-        lab.replace(3, program, 53)
+        lab.replace(3, "r1", 53)
         cure = lab.printed_cure(2)
         assert cure == ["CLUSTER", "MEET", f"{NET}.53", str(PORT)]
         lab.ask(2, *cure)
         lab.await_whole()
-        wait_until(lambda: lab.is_in_sync(program), "it replicates")
+        wait_until(lambda: lab.is_in_sync("r1"), "it replicates")
 
 
 def test_nodes_without_a_common_password_meet_at_both_ends():
@@ -296,11 +335,27 @@ def test_nodes_without_a_common_password_meet_at_both_ends():
         cure = lab.printed_cure(1)
         wait_until(lambda: f"{NET}.11:{BUS_PORT} refuses this one: it does not know it as a member, and accepts none of its passwords. "
                    f"If they belong together, run {' '.join(cure)} there" in lab.log(2), "the other end logs it too")
+        assert "gave no valid password" in lab.log(1)
         assert len(lab.nodes(1)) == 1
         lab.ask(1, *cure)
         lab.ask(2, "CLUSTER", "MEET", *lab.address(1))
         lab.members.append(2)
         lab.await_whole()
+
+
+def test_a_meet_with_a_member_that_loads_is_no_refusal():
+    """The member answers on neither of our two links, and closes each when the other one has a frame."""
+    slow = ["--key-load-delay", "100000", "--loading-process-events-interval-bytes", "1024"]
+    with Guarded(2, options=["--cluster-node-timeout", "15000", *slow]) as lab:
+        lab.found(1, replicas=[2])
+        lab.ask(1, "MSET", *(word for n in range(30) for word in (f"{{a}}{n}", os.urandom(1024))))
+        lab.ask(1, "SAVE")
+        lab.ask(2, "CONFIG", "SET", "cluster-quick-election", "no")
+        lab.kill(1)
+        lab.start(1, ready="Server initialized")
+        lab.ask(2, "CLUSTER", "MEET", *lab.address(1))
+        wait_until(lambda: "DB loaded" in lab.log(1), "it has loaded its file", 60)
+        assert "refuses this" not in lab.log(2)
 
 
 def test_both_ends_name_the_cure_when_a_node_has_been_reset():

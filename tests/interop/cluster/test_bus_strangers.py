@@ -1,6 +1,6 @@
 """A server without the password gets nothing from a cluster that has one.
 
-Redis, Valkey and Pollis 0.4.0 follow such an outsider, send it masterauth, and erase their keys.
+Redis and Valkey follow such an outsider, send it masterauth, and erase their keys.
 """
 import contextlib
 import os
@@ -25,7 +25,7 @@ from lab.tls import Certificates
 
 pytestmark = pytest.mark.shapes("kernel")
 MODULE, CHALLENGE, PROOF = 9, 20, 21
-KNOCKER = "pollis1knock" + "0" * 28
+KNOCKER = "pollis1knockv2" + "0" * 26
 
 
 def frame(kind, sender, body=b"", ip=b""):
@@ -93,7 +93,7 @@ def test_an_outsider_with_all_slots_takes_nothing(outsider):
         claim_all_and_meet(lab, outsider, 1)
         check_unharmed(lab, outsider)
         ip, port = lab.address(outsider)
-        cause = "gave no valid password" if outsider == 3 else "sent no password, as Redis, Valkey and Pollis 0.4.0 never do"
+        cause = "sent no password" if outsider == 3 else "sent no password, as Redis and Valkey never do"
         assert re.findall("Refused .*", lab.log(1)) == [
             f"Refused {ip} on the cluster bus: it is no member, and {cause}. If it is your node, run CLUSTER MEET {ip} {port} here"]
 

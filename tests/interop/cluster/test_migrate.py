@@ -1,6 +1,7 @@
 """MIGRATE with us as source: its replies against redis-server's, who waits meanwhile, and what becomes of keys when the target dies."""
 import contextlib
 import os
+import re
 import socket
 import threading
 import time
@@ -13,12 +14,14 @@ from lab import Cluster, Connection, check, freeze, shape, wait_until
 TAG = "{m}"
 LATE_S = 1.0  # how long a silent target is waited for
 LINKS = 64  # MIGRATE_LINKS_MAX connections to targets, as redis-server's MIGRATE_SOCKET_CACHE_ITEMS
+COMMAND = re.compile(b"SELECT|RESTORE")
+ACCEPTS = (b"+OK", b"+OK")  # SELECT, and one key
 
 
 class Silent:
     """A target in the namespace that takes connections and bytes, and says nothing or what it is told to."""
 
-    def __init__(self, address, says=b"", then_close=False):
+    def __init__(self, address, says=(), then_close=False):
         self.listener = socket.create_server((address, 0))
         self.port = self.listener.getsockname()[1]
         self.says, self.then_close, self.taken = says, then_close, []
@@ -31,10 +34,26 @@ class Silent:
             except OSError:
                 return  # close() was called
             self.taken.append(connection)
-            connection.recv(65536)
-            connection.sendall(self.says)
+            threading.Thread(target=self.talk, args=(connection,), daemon=True).start()
+
+    def talk(self, connection):
+        with contextlib.suppress(OSError):  # either side has closed it
+            if self.then_close and not self.says:
+                connection.recv(65536)
+            self.answer(connection, self.says)
             if self.then_close:
                 connection.close()
+
+    @staticmethod
+    def answer(connection, lines):
+        """Sends each line when its command has begun to arrive."""
+        received = b""
+        for number, line in enumerate(lines, 1):
+            while len(COMMAND.findall(received)) < number:
+                if not (more := connection.recv(65536)):
+                    return
+                received += more
+            connection.sendall(line + b"\r\n")
 
     def close(self):
         self.listener.shutdown(socket.SHUT_RDWR)
@@ -60,13 +79,14 @@ def same_replies(lab, ours, stock, target):
     """Ours and a redis-server, each with all slots and the same keys, are asked the same."""
     host, port = lab.address(target)
     silent, closing = Silent(host), Silent(host, then_close=True)
-    refusing, half = Silent(host, b"-NOAUTH first\r\n-NOAUTH second\r\n"), Silent(host, b"+OK\r\n+OK\r\n", then_close=True)
+    refusing, half = Silent(host, [b"-NOAUTH first"] * 3 + [b"-NOAUTH last"]), Silent(host, ACCEPTS, then_close=True)
     keys = [f"{TAG}{n}" for n in range(3)]
     to, key = (host, port), f"{TAG}2"
+    greetings = [to + (key, 0, 2000, "AUTH", "x"), to + (key, 0, 2000, "AUTH2", "x", "y"), to + (key, 7, 2000)]
     lines = [
         to + (key, 0, 2000), to + (f"{TAG}none", 0, 2000), to + (key, 0, 2000, "COPY"), to + (key, 0, 2000, "REPLACE"), to + ("", 0, 2000, "KEYS", *keys),
         to + ("", 0, -1, "REPLACE", "KEYS", *keys), to + ("", 0, 2000, "KEYS", f"{TAG}none"), to + ("", 0, 2000, "KEYS"), to + ("", 0, 2000),
-        to + (key, 0, 2000, "AUTH", "x"), to + (key, 0, 2000, "AUTH2", "x", "y"), to + (key, 7, 2000), to + (key, "x", 1), to + (key, 0, "x"),
+        *greetings, to + (key, "x", 1), to + (key, 0, "x"),
         to + (key, 0, 1, "NOSUCH"), to + (key, 0, 1, "AUTH"), to + (key, 0, 1, "KEYS", f"{TAG}1"), to + ("", 0, 1, "KEYS", key, "{other}"), to + (key, 0),
         (host, 1, key, 0, 300), (host, "x", key, 0, 300), ("nowhere", 1, key, 0, 300), (host, silent.port, key, 0, 300),
         (host, closing.port, key, 0, 2000), (host, refusing.port, key, 0, 2000), (host, half.port, "", 0, 2000, "KEYS", key, f"{TAG}3"),
@@ -82,6 +102,8 @@ def same_replies(lab, ours, stock, target):
                 client.mset({f"{TAG}{n}": "v" for n in range(4)})
                 reply = ask(client, "MIGRATE", *line)
                 said.append((reply, client.mget(*keys, f"{TAG}3"), goal.mget(*keys)))
+            if line in greetings:  # the target refuses these, and redis-server writes to it all the same
+                said[1] = (*said[1][:2], [None, None, b"busy" if busy else None])
             check(said[0] == said[1], f"MIGRATE {line}: ours {said[0]}, stock {said[1]}")
     for server in (silent, closing, refusing, half):
         server.close()
@@ -156,7 +178,7 @@ def cached_sockets(client):
 
 def idle_links_make_room(lab, ours, host):
     """One target more than there are connections: the one that has been idle for longest is closed."""
-    targets = [Silent(host, b"+OK\r\n+OK\r\n") for _ in range(LINKS + 1)]
+    targets = [Silent(host, ACCEPTS) for _ in range(LINKS + 1)]
     wait_until(lambda: cached_sockets(ours) == 0, "connections of earlier calls are closed", 15)
     for n, target in enumerate(targets):
         ours.set(f"{TAG}a", n)
@@ -187,7 +209,7 @@ def busy_links_are_waited_for(lab, ours, host):
     """As many targets as there are connections keep silent: one more MIGRATE waits until one of them answers, at most its timeout."""
     wait_until(lambda: cached_sockets(ours) == 0, "connections of earlier calls are closed", 15)
     targets = [Silent(host) for _ in range(LINKS)]
-    last = Silent(host, b"+OK\r\n+OK\r\n")
+    last = Silent(host, ACCEPTS)
     clients = [socket_beside(lab, ours) for _ in targets]
     ours.mset({f"{TAG}{n}": n for n in range(LINKS + 1)})
     for n, (client, target) in enumerate(zip(clients, targets)):
@@ -197,7 +219,7 @@ def busy_links_are_waited_for(lab, ours, host):
     said = ask(ours, *beyond, 300)
     check(said == "ResponseError IOERR error or timeout connecting to the client", f"no connection was free: {said}")
     check(not last.taken and ours.exists(f"{TAG}{LINKS}") == 1, "it was not sent")
-    targets[5].taken[0].sendall(b"+OK\r\n+OK\r\n")
+    Silent.answer(targets[5].taken[0], ACCEPTS)
     check(ask(ours, *beyond, 5000) == b"OK", "one is free")
     for target in [last, *targets]:
         target.close()
@@ -274,7 +296,7 @@ def test_a_shutdown_lets_migrate_finish_before_it_saves(who):
                 wait_until(lambda: "shutdown_in_milliseconds" in source.info("server"), "it stops", 5)
             else:  # a signal would interrupt the read of Redis's MIGRATE
                 mover.sendall(b"SHUTDOWN\r\n")
-            target.taken[0].sendall(b"+OK\r\n+OK\r\n")
+            Silent.answer(target.taken[0], ACCEPTS)
             assert lab.processes[who].wait(20) == 0
         lab.start(who)
         assert connect(lab, who).keys() == [f"{TAG}stays".encode()]

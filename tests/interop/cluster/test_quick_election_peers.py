@@ -33,7 +33,7 @@ def test_each_member_can_crash_at_each_stage_of_a_rolling_upgrade(order):
             await_calm(lab, who, members - {who})
         return who
 
-    builds = dict.fromkeys(order, release.node_build(release.V0_4_0))
+    builds = dict.fromkeys(order, release.node_build(release.LAST))
     primary, members = 1, set(order) - {2, 3}
     with Cluster(len(order), options=(*NEVER, *SYNC_AT_ONCE), build=builds[1]) as lab:
         lab.form(THIRDS, dict.fromkeys(members - {1}, 1))

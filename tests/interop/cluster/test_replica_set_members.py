@@ -238,6 +238,14 @@ def test_init_needs_three_new_nodes_that_agree():
         lab.found()
 
 
+def test_a_node_without_room_for_a_client_is_not_taken_for_one_with_another_password():
+    with ReplicaSet() as lab, Connection(lab.address(3), WAIT_S) as client:
+        await_reason(lab, 1, "init")
+        client.call("CONFIG", "SET", "maxclients", 1)
+        await_reason(lab, 1, "answer")
+        assert "refuses AUTH" not in lab.log(1)
+
+
 def test_a_node_is_ready_only_when_it_serves_and_all_three_have_joined():
     def is_ready(who):
         state = lab.state(who)
@@ -391,6 +399,78 @@ def test_a_folder_follows_its_host_name_and_not_a_clone(tmp_path):
         hosts.set("db3", lab.address(4)[0])  # as when a container gets another address
         lab.start(4)
         assert_whole(lab, 1, 2, 4)
+
+
+@contextlib.contextmanager
+def named_set(folder, count):
+    """Yields a set with its keys on the first three hosts, and the names. The other hosts run nothing."""
+    hosts = Hosts(folder)
+    with NamedSet(*ALWAYS, count=count) as lab:
+        lab.lose_folder(*range(1, count + 1))
+        for who in 1, 2, 3:
+            hosts.set(f"db{who}", lab.address(who)[0])
+        lab.start(1, 2, 3)
+        lab.found()
+        fill(lab)
+        wait_until(lambda: all(len(re.findall(r"@\d+,db\d", pathlib.Path(lab.home(who), "nodes.conf").read_text())) == 3 for who in (1, 2, 3)),
+                   "the members have saved each other's names", WAIT_S)
+        yield lab, hosts
+
+
+@pytest.mark.shapes("kernel")
+def test_members_follow_their_names_when_all_addresses_change(tmp_path):
+    """As when containers are recreated."""
+    with named_set(tmp_path, 6) as (lab, hosts):
+        lab.kill_together(1, 2, 3)
+        for who in 1, 2, 3:
+            os.rename(lab.home(who), lab.home(who + 3))
+            hosts.set(f"db{who}", lab.address(who + 3)[0])
+        lab.start(4, 5, 6)
+        assert_whole(lab, 4, 5, 6)
+        primary, replica, _ = lab.settle(4, 5, 6)
+        assert lab.state(replica)["master_host"] == lab.address(primary)[0]  # clients need not know the names
+
+
+@pytest.mark.long
+@pytest.mark.shapes("kernel")
+def test_a_member_that_returns_under_its_name_without_folder_and_address_replaces_itself(tmp_path):
+    with named_set(tmp_path, 4) as (lab, hosts):
+        primary, replica, lost = lab.settle()
+        lab.lose_folder(lost)
+        hosts.set(f"db{lost}", lab.address(4)[0])
+        lab.start(4)
+        assert_whole(lab, primary, replica, 4)
+        wait_until(lambda: known_nodes(lab, primary) == 3, "the old ID is forgotten", WAIT_S)
+
+
+@pytest.mark.long
+@pytest.mark.shapes("kernel")
+def test_members_follow_their_names_when_other_nodes_have_got_all_their_addresses(tmp_path):
+    with named_set(tmp_path, 6) as (lab, hosts):
+        lab.kill_together(1, 2, 3)
+        for who in 1, 2, 3:
+            os.rename(lab.home(who), lab.home(who + 3))
+            hosts.set(f"db{who}", lab.address(who + 3)[0])
+            lab.lines[who] = "mail", (1, 2, 3)
+        lab.start(1, 2, 3)
+        lab.start(4, 5, 6)
+        assert_whole(lab, 4, 5, 6)
+
+
+@pytest.mark.shapes("kernel")
+def test_a_member_that_loads_is_not_taken_for_one_with_another_password():
+    own = {}
+    with replica_set(own_options=lambda who: own.get(who, ())) as lab:
+        primary = lab.settle()[0]
+        lab.ask(primary, "MSET", *(word for number in range(40) for word in (number, os.urandom(1024))))
+        lab.ask(primary, "SAVE")
+        lab.kill_together(1, 2, 3)
+        before = {who: len(lab.log(who)) for who in (1, 2, 3)}
+        own[primary] = "--key-load-delay", "100000", "--loading-process-events-interval-bytes", "1024"
+        lab.start(1, 2, 3, ready="Server initialized")
+        wait_until(lambda: "DB loaded" in lab.log(primary)[before[primary]:], "the primary has loaded its file", WAIT_S)
+        for who in 1, 2, 3:
+            assert not re.findall(".*(?:refuses this|Refused|joining|bus_refusals).*", lab.log(who)[before[who]:])
 
 
 class BothFamilies(Bridge):

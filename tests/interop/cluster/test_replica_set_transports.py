@@ -1,7 +1,8 @@
 """A replica set is founded, fails over and takes back a node without a folder, however its members reach each other."""
 import pytest
 
-from lab import PORT, Bridge6
+from lab import PORT, Bridge6, Connection, Refusal, wait_until
+from lab.localhost import Localhost
 from lab.replica_set import ReplicaSet
 from lab.tls import Certificates
 
@@ -33,3 +34,14 @@ def test_with_a_masteruser_who_has_only_the_rights_in_the_manual():
                     "--masteruser", "copier", "--masterauth", "copier-password") as lab:
         lose_the_primary_and_its_folder(lab)
         assert [lab.ask(who, "ACL", "LOG") for who in (1, 2, 3)] == [[]] * 3
+
+
+def test_init_names_the_missing_right_of_the_usual_replica_user():
+    """On the kernel's sockets, a node finds its own address by INFO, which that user may not run."""
+    with Localhost() as host:
+        host.node(7001, "--replica-set", "shop", "127.0.0.1:7001", "127.0.0.1:7002", "127.0.0.1:7003",
+                  "--user", "copier", "on", ">copier-password", "+psync", "+replconf", "+ping",
+                  "--masteruser", "copier", "--masterauth", "copier-password")
+        wait_until(lambda: "Replica set shop:" in host.log(host.nodes[7001]), "the node has asked the addresses")
+        with Connection(("127.0.0.1", 7001), 60) as client, pytest.raises(Refusal, match="127.0.0.1:7001 refuses AUTH or INFO"):
+            client.call("CLUSTER", "INIT")

@@ -163,7 +163,7 @@ def test_with_sync_replication_a_lost_host_loses_no_write(fault):
 @pytest.mark.timeout(900)
 def test_a_lost_host_is_replaced_at_each_stage_of_an_upgrade():
     """PRIMARY keeps the old release. The replica is upgraded first, and then the voters."""
-    with watched_shard(TIMEOUT_MS, build=release.node_build(release.V0_4_0)) as lab:
+    with watched_shard(TIMEOUT_MS, build=release.node_build(release.LAST)) as lab:
         lab.build = BUILD
         for upgraded in ((REPLICA,), VOTERS):
             for who in upgraded:

@@ -51,6 +51,6 @@ def test_slots_move_between_a_sync_shard_and_a_stock_server(peer):
 @pytest.mark.parametrize("theirs", ("yes", "no"))
 def test_slots_move_to_and_from_the_last_release(ours, theirs):
     new, old = THREE_BY_THREE[:2]
-    with sharded([new, old], own_builds=dict.fromkeys(old, release.node_build(release.V0_4_0)), timeout_ms=PATIENT_MS,
+    with sharded([new, old], own_builds=dict.fromkeys(old, release.node_build(release.LAST)), timeout_ms=PATIENT_MS,
                  own_options=lambda who: ["--sync-replication", ours if who in new else theirs]) as cluster:
         move_both_ways(cluster, PROTOCOLS)

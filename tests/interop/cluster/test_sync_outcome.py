@@ -24,8 +24,10 @@ def test_an_error_of_the_target_does_not_end_the_pause():
             stays(lambda: site.jobs(source, REDIS)[0]["state"] == "stream-eof", "the slot stays paused", PAUSE_S + 1)
             admin.call("CONFIG", "SET", "maxclients", 64)
         ask(source, "DEBUG", "DROP-CLUSTER-PACKET-FILTER", -1)
-        for who in set(site.ids) - {source}:  # a new link begins with a PING
-            ask(source, "DEBUG", "CLUSTERLINK", "KILL", "ALL", site.ids[who])
+        # A new link repeats a dropped PING. Only its dialler is sure to know whose link it is.
+        for who in set(site.ids) - {source}:
+            ask(source, "DEBUG", "CLUSTERLINK", "KILL", "TO", site.ids[who])
+            ask(who, "DEBUG", "CLUSTERLINK", "KILL", "TO", site.ids[source])
         for who in (source, target):
             site.reaches(who, "completed", REDIS)
         check(site.wait(lambda: ask(target, "GET", tag_of(SLOT)), "the target serves") == b"2", "both writes remain")

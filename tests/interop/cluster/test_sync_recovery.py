@@ -334,7 +334,7 @@ def test_replicas_that_missed_the_switch_do_not_replace_their_primary():
 @pytest.mark.parametrize("before_failover", (1, 2))
 def test_a_shard_of_the_last_release_is_upgraded_one_node_at_a_time(before_failover):
     """The primary hands over when one replica is upgraded, or when both are."""
-    with sync_shard(*ALWAYS, timeout_ms=15000, build=release.node_build(release.V0_4_0)) as shard:
+    with sync_shard(*ALWAYS, timeout_ms=15000, build=release.node_build(release.LAST)) as shard:
         lab = shard.lab
         primary, *replicas = shard.settle()
         lab.build = BUILD

@@ -51,7 +51,7 @@ def trade_slots(cluster, who, protocol):
 def test_a_cluster_fails_over_and_moves_slots_at_each_stage_of_its_upgrade(order):
     """In the first shard, the primary that moves slots and crashes is new, and has old replicas.
     In the second it is old, and has new replicas. The third shard has no crash."""
-    with sharded(THREE_BY_THREE, *MODE, build=release.node_build(release.V0_4_0), timeout_ms=4000) as cluster:
+    with sharded(THREE_BY_THREE, *MODE, build=release.node_build(release.LAST), timeout_ms=4000) as cluster:
         for who, protocol in zip(ORDERS[order], itertools.cycle(PROTOCOLS)):
             with cluster.load():
                 upgrade(cluster, who)

@@ -80,7 +80,7 @@ def test_a_restarted_primary_takes_no_write_before_it_knows_its_role():
         replace_primary(lab)
         with back_unheard(lab):
             offset = state(lab, PRIMARY)["master_repl_offset"]
-            for words in (("FUNCTION", "LOAD", "REPLACE", LIBRARY), ("FUNCTION", "FLUSH"),
+            for words in (("FUNCTION", "LOAD", "REPLACE", LIBRARY), ("FUNCTION", "FLUSH"), ("FLUSHALL",), ("FLUSHDB", "ASYNC"),
                           ("EVAL", "return redis.call('FLUSHALL')", 0)):
                 with pytest.raises(Refusal, match="CLUSTERDOWN"):
                     lab.ask(PRIMARY, *words)
@@ -93,11 +93,11 @@ def test_a_restarted_primary_takes_no_write_before_it_knows_its_role():
 
 @pytest.mark.shapes("two")
 @pytest.mark.parametrize("restarts_again", (False, True))
-def test_a_restarted_primary_that_was_emptied_gets_a_full_sync(restarts_again):
-    with shard() as lab:
+def test_a_restarted_primary_whose_offset_has_moved_gets_a_full_sync(restarts_again):
+    with shard("--enable-debug-command", "yes") as lab:
         replace_primary(lab)
         with back_unheard(lab):
-            assert lab.ask(PRIMARY, "FLUSHALL") == b"OK"
+            assert lab.ask(PRIMARY, "DEBUG", "REPLICATE", "FLUSHALL") == b"OK"
             if restarts_again:
                 lab.ask(PRIMARY, "SAVE")
                 lab.recover("kill", PRIMARY)
@@ -109,9 +109,15 @@ def test_a_restarted_primary_that_hears_nobody_can_be_reset():
     with shard() as lab:
         replace_primary(lab)
         with back_unheard(lab):
-            assert lab.ask(PRIMARY, "FLUSHALL") == b"OK"
+            with pytest.raises(Refusal, match="CLUSTERDOWN"):
+                lab.ask(PRIMARY, "FLUSHALL")
             assert lab.ask(PRIMARY, "CLUSTER", "RESET", "HARD") == b"OK"
+            assert lab.ask(PRIMARY, "DBSIZE") == 0
             assert lab.ask(PRIMARY, "FUNCTION", "LOAD", LIBRARY) == b"early"
+            assert lab.ask(PRIMARY, "CLUSTER", "ADDSLOTSRANGE", 0, 16383) == b"OK"
+            wait_until(lambda: lab.ask(PRIMARY, "SET", "new", 1), "it serves as a new cluster", tolerate=(Refusal,))
+            assert lab.ask(PRIMARY, "KEYS", "*") == [b"new"]
+        holds(lab, REPLICA, dict([*KEYS.items(), LATE]))
 
 
 def move_saved_offset(path, by):

@@ -141,7 +141,7 @@ def zones_in_replies(lab, who):
 def test_zones_are_exchanged_with_valkey_and_disturb_no_other_member():
     zones = {1: "eu-1a", "r1": "eu-1b"}
     with Cluster(2, stock=3, version={"r1": "valkey-9.1", "r2": "redis-8.8"}, own_options=in_zones(zones),
-                 own_builds={2: release.node_build(release.V0_4_0)}, options=["--loglevel", "verbose"]) as lab:
+                 own_builds={2: release.node_build(release.LAST)}, options=["--loglevel", "verbose"]) as lab:
         def show(*viewers):
             expected = {lab.ask(who, "CLUSTER", "MYID"): [b"availability-zone", zones[who].encode()] if zones.get(who) else []
                         for who in lab.everybody()}

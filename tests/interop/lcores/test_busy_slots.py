@@ -112,9 +112,11 @@ def test_blmove_loses_nothing_while_its_destination_is_migrated(connect):
                 more = target.recv(4096)
                 check(more, "MIGRATE sends the value")
                 request += more
+                if more.endswith(b"SELECT\r\n$1\r\n0\r\n"):
+                    target.sendall(b"+OK\r\n")
             pusher.send(("RPUSH", "from", "new"))
             time.sleep(0.1)
-            target.sendall(b"+OK\r\n" * (1 + (b"SELECT" in request)))
+            target.sendall(b"+OK\r\n")
             replies = [mover.receive(), pusher.receive(), waiter.receive()]
     check(replies == [b"OK", 1, b"new"], f"MIGRATE, RPUSH and BLMOVE: {replies}")
     left = mover.call("LRANGE", "to", 0, -1)

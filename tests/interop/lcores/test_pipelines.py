@@ -67,12 +67,17 @@ def moved_meanwhile(address, target_address):
         mover.start()
         link, _ = target.accept()
         with link:
-            link.recv(1 << 16)
+            sent = link.recv(1 << 16)
+            link.sendall(b"+OK\r\n")  # SELECT
+            while b"RESTORE" not in sent:
+                more = link.recv(1 << 16)
+                assert more
+                sent += more
             data = many(*[f"set m:{n} x" for n in range(40)], "mset m:1 new moves new m:2 new m:3 new", *[f"get m:{n}" for n in range(40)])
             writer = threading.Thread(target=answers, args=(address, data))
             writer.start()
             time.sleep(0.5)
-            link.sendall(b"+OK\r\n+OK\r\n")
+            link.sendall(b"+OK\r\n")
             mover.join()
             writer.join()
     return client.get("moves")

@@ -50,7 +50,7 @@ def check_refused(path, *expected):
 def test_includes_are_read_and_their_errors_are_located(folder):
     write(folder, "conf.d/10.conf", "port 7001\n")
     write(folder, "conf.d/20.conf", "port 7002\ntimeout x\n")
-    main = write(folder, "main.conf", f"include {folder}/conf.d/1*.conf\ninclude {folder}/none/*.conf\n")
+    main = write(folder, "main.conf", f"include {folder}/conf.d/1*.conf\ninclude {folder}/conf.d/none*.conf\n")
     check(checked(main)[0] == 0, "a pattern that matches, and one that does not")
     check_refused(write(folder, "all.conf", f"hz 10\ninclude {folder}/conf.d/*.conf\n"), "20.conf:2: ", "integer")
     check_refused(write(folder, "absent.conf", f"include {folder}/absent\n"), "absent: No such file")

@@ -39,7 +39,7 @@ def test_a_name_in_the_start_folder_is_reported_as_absent_from_dir(tmp_path):
 
 
 def test_a_pattern_that_matches_nothing_is_logged(tmp_path):
-    write_files(tmp_path, {"main.conf": f"dir {tmp_path}\ninclude conf.d/*.conf\n"})
+    write_files(tmp_path, {"main.conf": f"dir {tmp_path}\ninclude conf.d/*.conf\n", "conf.d/README": ""})
     with Node(memory=512, command=node_command(tmp_path)) as node:
         assert f"main.conf:2: include {tmp_path}/conf.d/*.conf matches no file" in node.log()
 

@@ -442,7 +442,7 @@ def test_accepting_changed_files(kind, count):
 def test_a_rolling_upgrade():
     (upgrade,) = blocks("operate/upgrading.md", "A rolling upgrade")
     (hand_over,) = blocks("operate/upgrading.md", "Handing over a primary")
-    old_build = release.node_build(release.V0_4_0)
+    old_build = release.node_build(release.LAST)
     with Machines(7) as (*machines, desk):
         for machine in machines:
             shutil.copy(f"{old_build}/app/pollis", machine.path("/usr/bin/pollis"))
@@ -469,7 +469,7 @@ def test_a_rolling_upgrade():
 def test_going_back():
     check_configuration, downgrade = blocks("operate/upgrading.md", "Going back")
     (hand_over,) = blocks("operate/upgrading.md", "Handing over a primary")
-    old_build = release.node_build(release.V0_4_0)
+    old_build = release.node_build(release.LAST)
     with Machines(3) as machines:
         sync_shard(machines)
         primary, *replicas = machines

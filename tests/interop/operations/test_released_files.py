@@ -10,7 +10,7 @@ RELEASES = sorted(release.RELEASES.iterdir())
 
 
 def test_every_release_is_recorded():
-    assert {"a8c1ccd", "463d54ff", "a426d8bf", "3b2e5cea", "25b6b774", "8b6c63b5"} <= {
+    assert {"a8c1ccd", "463d54ff", "a426d8bf", "3b2e5cea", "25b6b774", "8b6c63b5", "ae027e9f"} <= {
         folder.name for folder in RELEASES}
 
 

@@ -298,7 +298,7 @@ def test_a_primary_that_refuses_or_holds_writes():
 
 def test_the_guard_of_the_bus():
     """A default user that may not run CLUSTER MEET guards the bus as a password does."""
-    with Watched(4, SYNC, prometheus=False, own_builds={4: release.node_build(release.V0_4_0)}) as lab:
+    with Watched(4, SYNC, prometheus=False, own_builds={4: release.node_build(release.LAST)}) as lab:
         lab.assign_slots({1: (0, 16383)})
         lab.meet(1, 2, 3)
         lab.replicate(1, 2, 3)

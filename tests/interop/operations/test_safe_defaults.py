@@ -212,21 +212,21 @@ def test_a_snapshot_is_private_while_it_is_written(tmp_path):
         assert open_to_others(tmp_path) == []
 
 
-def files_of_the_last_release(folder):
-    files = shutil.copytree(release.RELEASES / release.V0_4_0 / "files", folder / "files")
+def files_without_a_key(folder):
+    files = shutil.copytree(release.RELEASES / "8b6c63b5" / "files", folder / "files")
     for path in files.rglob("*"):
         path.chmod(0o755 if path.is_dir() else 0o644)
     return files
 
 
 def test_old_files_that_get_new_secrets_or_keys_are_closed_at_the_start(tmp_path):
-    files = files_of_the_last_release(tmp_path)
+    files = files_without_a_key(tmp_path)
     with Node(*release.storage_options(files, ["appendonlydir"]), memory=512):
         assert [rights_of(files / name)[2] for name in ("nodes.conf", "appendonlydir")] == [0o640, 0o750]
 
 
 def test_a_file_that_is_kept_from_a_full_sync_is_closed(tmp_path):
-    files = files_of_the_last_release(tmp_path)
+    files = files_without_a_key(tmp_path)
     with Node("--dir", str(files), memory=512) as node, RedisServer(
             node.folder, "--bind", "*", *OPEN, "--repl-diskless-sync-delay", "0") as primary:
         assert ask("REPLICAOF", KERNEL_IP, primary.config_get("port")["port"]) == b"OK"

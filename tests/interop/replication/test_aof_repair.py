@@ -216,6 +216,7 @@ def test_one_copy_is_kept_of_the_files_that_a_first_sync_replaces(tmp_path, appe
             RedisServer(str(tmp_path), "--bind", "*", "--protected-mode", "no", *QUICK) as primary:
         folder, client = pathlib.Path(node.folder), node.redis()
         follow = f"REPLICAOF {KERNEL_IP} {primary.config_get('port')['port']}"
+        primary.set("other", 1)  # beside an empty primary, each sync would keep the keys as .replaced-N too
 
         def sync_with(value):
             say(client, "REPLICAOF NO ONE")

@@ -59,6 +59,22 @@ def test_readers_never_see_a_later_write_without_an_earlier_one():
         check((batched(client) > 0) == (client.info("dpdk")["data_lcores"] > 1), "there were batches")
 
 
+@pytest.mark.shapes("two")
+def test_no_write_behind_an_unsupported_payload_is_applied():
+    array = b"\x1c\1" + (14).to_bytes(2, "little") + bytes(8)
+    before, behind = ([(b"SET", b"%s:%d" % (name, i), b"1") for i in range(300)] for name in (b"before", b"behind"))
+    with Node(*OPTIONS, memory=256) as node:
+        primary, client = Primary(), node.redis()
+        client.execute_command("REPLICAOF", KERNEL_IP, PRIMARY_PORT)
+        primary.asked()
+        primary.whole(rdb(b"REDIS0010"), offset=0)
+        primary.acknowledged(0)
+        primary.link.sendall(encode([*before, (b"RESTORE", b"array", b"0", array), *behind]))
+        failure = wait_until(lambda: client.info("replication").get("master_last_failed_command"), "RESTORE fails")
+        assert "type 28 (array)" in failure and 'key "array" in database 0' in failure
+        assert sorted(client.keys()) == sorted(words[1] for words in before)
+
+
 def mixed_writes(client, draw, count):
     forms = ("SET s{k} {v}", "SET e{k} {v} EX 9000", "INCR n{k}", "APPEND a{k} {v}", "DEL s{k}",
              "ZADD z{k} {v} m{v}", "ZPOPMIN z{k}", "HSET h{k} f{v} {v}", "RPUSH l{k} {v}",

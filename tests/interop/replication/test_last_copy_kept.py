@@ -2,12 +2,13 @@
 import contextlib
 import pathlib
 import shutil
+import signal
 import tempfile
 
 import pytest
 import redis
 
-from lab import KERNEL_IP, PORT, Node, RedisServer, aof, run, say, stays, wait_until
+from lab import KERNEL_IP, PORT, SLOTS, Cluster, Node, RedisServer, aof, run, say, stays, wait_until
 
 SAVE_POINTS = ("--save", "3600 1")
 
@@ -119,9 +120,54 @@ def test_no_file_is_kept_for_an_ordinary_full_sync():
         pair.await_sync()
         say(pair.replica, "REPLICAOF NO ONE")
         pair.crash()
+        pair.primary.mset({"other": 1, "keys": 1})
         say(pair.replica, f"REPLICAOF {KERNEL_IP} {PORT}")
         pair.await_sync()
         assert kept(pair.node.folder) == {}
+
+
+@pytest.mark.shapes("three")
+@pytest.mark.parametrize("new_keys, files", [(0, 1), (1, 1), (2, 0)])
+def test_a_primary_at_a_new_address_does_not_erase_the_last_copy(new_keys, files):
+    """A pod without a volume returns so. A file is kept if fewer than half as many keys arrive, of any type or database."""
+    with pair_with(*SAVE_POINTS) as pair, tempfile.TemporaryDirectory() as folder:
+        for key in "abcd":
+            pair.write(key)
+        pair.server.process.kill()
+        returned = RedisServer(folder, "--bind", "*", "--protected-mode", "no", "--repl-diskless-sync-delay", "0")
+        with returned as pair.primary:
+            for words in (("SET", "string", 1), ("EVAL", "redis.call('SELECT', 1) redis.call('RPUSH', 'list', 1, 2, 3)", 0))[:new_keys]:
+                pair.primary.execute_command(*words)
+            say(pair.replica, f"REPLICAOF {KERNEL_IP} {returned.port}")
+            pair.await_sync()
+        assert list(kept(pair.node.folder).values()) == files * [[b"a", b"b", b"c", b"d"]]
+
+
+def test_the_keys_outlast_two_restarts_beside_a_primary_that_has_lost_its_folder():
+    """The second full sync overwrites dump.rdb.replaced."""
+    with pair_with(*SAVE_POINTS) as pair:
+        pair.write("key")
+        pair.node.options += ["--replicaof", KERNEL_IP, str(PORT)]
+        for _ in range(2):
+            pair.node.kill(signal.SIGTERM)
+            pair.crash()
+            pair.node.start()
+            pair.await_sync()
+            pair.write("later")
+        assert kept(pair.node.folder)[".replaced-1"] == [b"key"]
+
+
+@pytest.mark.long
+def test_a_replica_that_fails_over_or_changes_its_shard_keeps_no_file():
+    with Cluster(3, options=SAVE_POINTS) as lab:
+        lab.form({1: (0, SLOTS - 2), 2: (SLOTS - 1, SLOTS - 1)}, {3: 1})
+        lab.ask(1, "SET", "key", 1)
+        lab.ask_to_take_over(3, 1, 2)
+        lab.await_primary(1, 3)
+        wait_until(lambda: "master_link_status:up" in lab.text(1, "INFO", "replication"), "the former primary follows")
+        lab.replicate(2, 1)
+        wait_until(lambda: lab.ask(1, "DBSIZE") == 0, "it has the other shard's keys")
+        assert not list(pathlib.Path(lab.folder).glob("*.replaced-*"))
 
 
 def test_a_cache_keeps_no_file():

@@ -13,24 +13,11 @@ import pytest
 from lab import PORT, Connection, Down, Refusal, Wires, fields, wait_until
 from lab.replica_set import MEMBERS, NAME, PASSWORD, ReplicaSet
 from lab.resp import request
-from lab.sentinels import OFFSET, Anonymous, SentinelSet, StockSentinels, row_of
+from lab.sentinels import OFFSET, Anonymous, SentinelSet, StockSentinels, row_of, typed
 from lab.shared import Interfaces
 from lab.tls import TLS_PORT, Certificates
 
 ADDRESS = ("SENTINEL", "GET-MASTER-ADDR-BY-NAME", NAME)
-
-
-def typed(connection):
-    """A reply in RESP2 or RESP3, as its type byte and its contents."""
-    line = connection.line().decode()
-    kind, rest = line[0], line[1:]
-    if kind in "*>%" and rest != "-1":
-        return kind, [typed(connection) for _ in range(int(rest) * (2 if kind == "%" else 1))]
-    if kind in "$=" and rest != "-1":
-        while len(connection.buffer) < int(rest) + 2:
-            connection.more()
-        rest, connection.buffer = connection.buffer[:int(rest)].decode(), connection.buffer[int(rest) + 2:]
-    return kind, rest
 
 
 def blurred(reply):
@@ -71,12 +58,12 @@ SAME = [f"SENTINEL GET-MASTER-ADDR-BY-NAME {NAME}", f"sentinel get-primary-addr-
         f"SENTINEL MASTER {NAME.upper()}", f"SENTINEL FAILOVER {NAME} NOW", "SENTINEL", "SENTINEL NONE", "SENTINEL MASTER",
         "SENTINEL MASTERS x", "ROLE", "ROLE x", "PING", "PING a", "PING a b", "AUTH", "AUTH default x", "AUTH a b c",
         "HELLO 4", "HELLO x", "HELLO 3 NONE", "HELLO 3 AUTH a", "HELLO 3 SETNAME", "CLIENT", "CLIENT NONE", "CLIENT ID",
-        "CLIENT SETNAME a", "CLIENT SETNAME", "CLIENT SETINFO LIB-NAME a", "INFO replication", "SUBSCRIBE",
+        "CLIENT SETNAME a", "CLIENT SETNAME", "CLIENT SETINFO LIB-NAME a", "CLIENT TRACKING ON OPTIN",
+        "CLIENT TRACKING", "CLIENT NO-EVICT ON", "CLIENT NO-TOUCH ON", "CLIENT MAINT_NOTIFICATIONS on", "INFO replication", "SUBSCRIBE",
         "UNSUBSCRIBE", "PUNSUBSCRIBE", "SUBSCRIBE a", "SUBSCRIBE a", "PUNSUBSCRIBE", "PSUBSCRIBE a", "PING", "PING a", "ROLE",
         "SENTINEL MYID", "UNSUBSCRIBE b", "UNSUBSCRIBE", "PUNSUBSCRIBE a", "PING"]
 ONE_ROW = ["HELLO", f"SENTINEL MASTER {NAME}", f"SENTINEL PRIMARY {NAME}"]
 ROWS = ["SENTINEL MASTERS", "SENTINEL PRIMARIES", *(f"SENTINEL {word} {NAME}" for word in ("REPLICAS", "SLAVES", "SENTINELS"))]
-NEEDED = {"MASTER": "num-slaves num-other-sentinels quorum config-epoch", "REPLICAS": "master-link-status master-host master-port"}
 
 
 def conversation(lab):
@@ -100,13 +87,10 @@ def conversation(lab):
 
 
 def check_row(command, ours, stocks):
-    """Our row has some of the fields, in the same order and with values of the same form."""
+    """Our row has the same fields, in the same order and with values of the same form."""
     (kind, words), (stock_kind, stock_words) = blurred(ours), blurred(stocks)
     row, stock_row = dict(zip(words[::2], words[1::2])), dict(zip(stock_words[::2], stock_words[1::2]))
-    assert kind == stock_kind and list(row) == [field for field in stock_row if field in row], command
-    assert list(row)[:5] == list(stock_row)[:5], command
-    needed = NEEDED.get(command.split()[1], "") if " " in command else ""
-    assert all(("$", field) in row for field in needed.split()), command
+    assert kind == stock_kind and list(row) == list(stock_row), command
     differing = {field[1] for field in row if row[field] != stock_row[field]}
     assert differing == ({"server", "modules"} if command == "HELLO" else set()), command
 
@@ -231,6 +215,7 @@ def test_a_member_without_a_primary_closes_its_clients_and_keeps_its_subscribers
             for who in replicas:
                 lab.recover("cut", who)
             lab.await_named(*MEMBERS)
+            assert events_until(listener, "+role-change")  # Lettuce may have asked in vain meanwhile
 
 
 def test_every_member_names_the_primary_during_a_slow_command():
@@ -389,8 +374,8 @@ def test_bad_and_greedy_clients_get_errors_and_delay_nobody():
             return stack.enter_context(lab.connect_sentinel(1))
 
         for sent, error in ((b"*1\r\n$9000\r\n".ljust(8192), "too big request"),
-                            (b"*11\r\n", "unauthenticated multibulk length"), (b"*1\r\n$16385\r\n", "unauthenticated bulk length"),
-                            (b"PING" + 10 * b" a" + b"\r\n", "unauthenticated multibulk length"), (b'PING "a\r\n', "unbalanced quotes")):
+                            (request(66 * ["a"]), "too big request"), (b"*1\r\n$2147483648\r\n", "invalid bulk length"),
+                            (b"PING" + 65 * b" a" + b"\r\n", "too big request"), (b'PING "a\r\n', "unbalanced quotes")):
             connection = connect()
             connection.socket.sendall(sent)
             assert f"Protocol error: {error}" in str(connection.receive())
@@ -400,17 +385,18 @@ def test_bad_and_greedy_clients_get_errors_and_delay_nobody():
             connect().call("POST", "/", "HTTP/1.1")
 
         connection = connect()
-        assert [connection.call("SUBSCRIBE", n)[2] for n in range(16)] == list(range(1, 17))
-        for words in ("SUBSCRIBE", 0, 16), ("PSUBSCRIBE", 0):
-            with pytest.raises(Refusal, match="allows 16 subscriptions"):
+        connection.send(["SUBSCRIBE", *range(64)])
+        assert [connection.receive()[2] for _ in range(64)] == list(range(1, 65))
+        for words in ("SUBSCRIBE", 0, 64), ("PSUBSCRIBE", 0):
+            with pytest.raises(Refusal, match="allows 64 subscriptions"):
                 connection.call(*words)
 
-        greedy, count = connect(), 20000
+        greedy, count = connect(), 10000
         sender = threading.Thread(target=greedy.socket.sendall, args=(count * request(["SENTINEL", "REPLICAS", NAME]) + request(["QUIT"]),))
         sender.start()
         select.select([greedy.socket], [], [], 60)
         assert connect().call("PING") == b"PONG"
-        assert b"".join(iter(lambda: greedy.socket.recv(1 << 20), b"")).count(b"role-reported") == 2 * count
+        assert b"".join(iter(lambda: greedy.socket.recv(1 << 20), b"")).count(b"slave-priority") == 2 * count
         sender.join()
 
         assert [connect().call("PING") for _ in range(18)] == 18 * [b"PONG"]

@@ -163,7 +163,7 @@ def test_each_replica_runs_the_wrapped_commands_that_it_knows(cluster):
     """Node 2 has no EVAL, and node 3 runs the last release. All of them lag, so that a TTL has passed
     before they learn that it was removed."""
     with Cluster(3, 4, ("--cluster-enabled", cluster, "--cluster-node-timeout", "15000"), version=STOCK,
-                 own_builds={3: release.node_build(release.V0_4_0)},
+                 own_builds={3: release.node_build(release.LAST)},
                  own_options=lambda who: ("--rename-command", "EVAL", "") if who == 2 else ()) as lab:
         primary, *replicas = lab.everybody()
         lab.ask(primary, "CONFIG", "SET", "repl-diskless-sync-delay", 0)

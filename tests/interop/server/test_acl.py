@@ -1,6 +1,7 @@
 """Users, their files and rename-command. Most scenarios also run on a stock server."""
 import contextlib
 import pathlib
+import re
 import shutil
 import signal
 import subprocess
@@ -91,7 +92,9 @@ def test_every_command_needs_the_rights_that_it_needs_in_redis(tmp_path):
         assert len(lines) > 2000
         different = [line for line in lines if verdict(node, line) != verdict(peer, line)]
         # Redis lets a reader change a key by PFDEBUG, and does not check PFMERGE without sources.
-        assert sorted(different) == sorted(["ACL DRYRUN reader pfdebug 1 k",
+        # It also lets a writer claim entries.
+        claims = [line for line in lines if re.match("ACL DRYRUN writer x(auto)?claim k ", line)]
+        assert sorted(different) == sorted(["ACL DRYRUN reader pfdebug 1 k", *claims,
                                             *(f"ACL DRYRUN {user} pfmerge k" for user in users)])
         names = {row[0] for row in rows}
         for category in peer.call("ACL", "CAT"):

@@ -140,6 +140,7 @@ def scripts_are_evicted(connect):
 
 def a_replica_redirects(connect):
     seen = []
+    connect().call("SET", "k", "old")  # an empty replica of ours answers no reads until it has synced
     for _ in range(12):  # on every lcore, before the role has changed everywhere
         client = connect()
         client.send(("CLIENT", "CAPA", "redirect"), ("REPLICAOF", "127.0.0.1", 1), ("GET", "k"),

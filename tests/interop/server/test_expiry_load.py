@@ -50,7 +50,9 @@ def test_a_busy_cache_evicts_no_key_to_keep_expired_fields():
 
 @pytest.mark.shapes("two")
 def test_a_writable_replica_frees_the_keys_that_its_clients_gave_a_ttl():
-    with Node("--replica-read-only", "no", "--replicaof", f"{KERNEL_IP} 1"), Connection((NODE_IP, PORT), 60) as client:
+    with Node("--replica-read-only", "no"), Connection((NODE_IP, PORT), 60) as client:
+        client.call("SET", "copied", 1)
+        client.call("REPLICAOF", KERNEL_IP, 1)
         for first in range(0, 100000, 1000):
             client.call("MSETEX", 1000, *(word for n in range(first, first + 1000) for word in (n, "v")), "PX", 100)
-        wait_until(lambda: client.call("DBSIZE") == 0, lambda: f"no key is left, not {client.call('DBSIZE')}", 20)
+        wait_until(lambda: client.call("DBSIZE") == 1, lambda: f"one key is left, not {client.call('DBSIZE')}", 20)

@@ -12,7 +12,7 @@ from lab.stock import DEBIAN
 
 OUR_SECTIONS = ("Cluster", "Dpdk")  # fields of ours beside cluster_enabled
 WITH_OPTIONS_OF_VALKEY = """bgsave bitcount client|kill client|list cluster|replicate
-    cluster|setslot cluster|syncslots geosearch geosearchstore hsetex shutdown zscan"""
+    cluster|setslot cluster|syncslots geosearch geosearchstore hsetex move shutdown zscan"""
 PER_COMMAND = ("cmdstat_", "latency_percentiles_usec_", "errorstat_")  # of what was called
 
 

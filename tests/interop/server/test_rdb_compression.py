@@ -166,7 +166,7 @@ def test_every_server_loads_a_compressed_dump(tmp_path):
 
 
 def test_lengths_with_two_listpack_forms(tmp_path):
-    """Redis 7.0 and the current servers cannot read each other's listpacks with such strings."""
+    """Redis 8.8.0 and Valkey 9.1.0 write a form that no other release reads, and read no other."""
     options = [word for kind in ("hash", "zset") for word in (f"--{kind}-max-listpack-value", "20000")]
     item = "x" * 16378
     portable = [["RPUSH", "only", item], ["RPUSH", "list", item, "a", item, item, "b", item],
@@ -189,25 +189,45 @@ def test_lengths_with_two_listpack_forms(tmp_path):
                 restart(node)
                 assert contents(node.redis()) == contents(theirs), version
                 assert node.redis().xrevrange("stream") == theirs.xrevrange("stream"), version
-                theirs.restore("copy", 0, node.redis().dump("stream"))
-                assert theirs.xrange("copy") == theirs.xrange("stream"), version
+                entries = theirs.xrange("stream")
+            with RedisServer(str(tmp_path), "--dbfilename", "none.rdb", "--sanitize-dump-payload", "yes") as reader:
+                reader.restore("copy", 0, node.redis().dump("stream"))
+                assert reader.xrange("copy") == entries and reader.xrevrange("copy") == entries[::-1], version
 
 
-@pytest.mark.parametrize("version", stock.CURRENT)
-def test_streams_are_written_in_the_newer_listpack_form(version, tmp_path):
-    """Without sanitize-dump-payload, stock loads the other form, and crashes when it reads the entry."""
-    with Node() as node:
+BORDER_TEXTS = [b"v" * (length + step) for length in (63, 125, 4095, 16378, 2097146) for step in (-1, 0, 1)]
+BORDER_NUMBERS = [b"%d" % (sign * 2 ** bits + step) for bits in (7, 12, 15, 23, 31, 63) for sign in (1, -1) for step in (-1, 0)]
+
+
+@pytest.mark.parametrize("version", (stock.DEBIAN, "redis-7.4"))
+def test_stock_reads_entries_at_the_border_of_each_listpack_form(version, tmp_path):
+    """Without sanitize-dump-payload, stock loads a wrong back length, and crashes when it reads the entry."""
+    options = [word for kind in ("hash", "zset") for word in (f"--{kind}-max-listpack-value", "3000000")]
+    with Node(*options) as node:
         ours = node.redis()
-        for length in (16377, 16378, 16379, 2097145, 2097146, 2097147):
-            ours.xadd("stream", {"f": "v" * length, "n" * length: "v"})
-        entries = ours.xrange("stream")
-        assert len(entries) == 6 and ours.xrevrange("stream") == entries[::-1]
+        for n, item in enumerate(BORDER_TEXTS + BORDER_NUMBERS):
+            write(ours, [["XADD", "stream", "*", "f", item, item, "v"], ["RPUSH", f"list{n}", "a", item, "b"],
+                         ["HSET", f"hash{n}", "a", item, "b", 1], ["ZADD", f"zset{n}", 1, item, 2, "b"]])
+        ours.xgroup_create("stream", "group", 0)
+        expected, entries = contents(ours), ours.xrange("stream")
+        assert [entry[1][b"f"] for entry in entries] == BORDER_TEXTS + BORDER_NUMBERS
         ours.save()
         shutil.copy(pathlib.Path(node.folder, "dump.rdb"), tmp_path)
-        with RedisServer(str(tmp_path), "--sanitize-dump-payload", "yes", version=version) as theirs:
+        with RedisServer(str(tmp_path), *options, "--sanitize-dump-payload", "yes", version=version) as theirs:
+            assert contents(theirs) == expected
             theirs.restore("copy", 0, ours.dump("stream"))
-            for key in ("stream", "copy"):
-                assert theirs.xrange(key) == entries and theirs.xrevrange(key) == entries[::-1]
+            for server, key in ((ours, "stream"), (theirs, "stream"), (theirs, "copy")):
+                assert server.xrange(key) == entries and server.xrevrange(key) == entries[::-1]
+
+
+def test_a_stream_that_release_0_5_0_has_saved_becomes_readable_for_stock(tmp_path):
+    shutil.copy(GOLDEN / "newer/pollis-short-back-lengths.rdb", tmp_path / "dump.rdb")
+    entries = [(b"%d-1" % n, {b"f": b"v" * length}) for n, length in enumerate((1, 16378, 1, 2097146, 1), 1)]
+    with Node("--dir", str(tmp_path)) as node:
+        assert node.redis().xrange("stream") == entries
+        node.redis().save()
+        with RedisServer(str(tmp_path), "--sanitize-dump-payload", "yes") as theirs:
+            assert theirs.xrange("stream") == entries and theirs.xrevrange("stream") == entries[::-1]
 
 
 def test_the_base_of_an_append_only_file_is_compressed():

@@ -12,7 +12,7 @@ from lab import NODE_IP, PORT, Node, RedisServer, wait_until
 from lab.fake_primary import rdb, string, text
 
 DEBUG = ("--enable-debug-command", "yes")
-NEWER = [("valkey-9.1", b"VALKEY081", 81), ("redis-8.8", b"REDIS0017", 17)]
+NEWER = [("valkey-9.1", b"VALKEY082", 82), ("redis-8.8", b"REDIS0018", 18)]
 LIBRARY = "#!lua name=lib\nredis.register_function{function_name='one', callback=function() return 1 end, flags={'no-writes'}}"
 WRITES = ["SET text word", "RPUSH list a b", "SADD set a 1", "ZADD zset 1.5 a", "HSET hash f v g w",
           "XADD stream 1-1 f v", "XGROUP CREATE stream g 0", "XREADGROUP GROUP g c STREAMS stream >"]
@@ -21,7 +21,9 @@ PATH_HASH = b"\x17" + text(b"paths") + b"\1"
 INTACT = {  # the file -> what the node says of it
     rdb(b"VALKEY081", string(b"k", b"v"), PATH_HASH): 'RDB version 81, type 23 (path hash), key "paths" in database 0',
     rdb(b"REDIS0017", b"\x63" + text(b"k")): 'RDB version 17, type 99 (unknown), key "k" in database 0',
-    rdb(b"REDIS0017", b"\xf1", string(b"k", b"v")): "RDB version 17, opcode 241",
+    rdb(b"REDIS0018", b"\xf0", string(b"k", b"v")): "RDB version 18, opcode 240",
+    rdb(b"REDIS0017", b"\xf3\1META\5", text(b"data"), b"\0", string(b"k", b"v")): 'opcode 243 (metadata of a module), key "k"',
+    rdb(b"VALKEY081", b"\xf2*1\r\n$4\r\nPING\r\n"): "opcode 242 (a write during a forkless sync): run SAVE in Valkey",
     rdb(b"REDIS0010", b"\xfe\x10", string(b"k", b"v")): "increase databases",
     b"VCS\1\1\0\1\x04\x22\x4d\x18": "compressed as a whole",
 }

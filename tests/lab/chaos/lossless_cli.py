@@ -26,7 +26,9 @@ shard of three, or two pairs with arbiters.
 
 --set runs a replica set, whose members also lose their folders. Its history must be strictly
 serializable as a whole. The keys of a transaction or script are in different slots, and every second
-minute has FLUSHALL. The nodes keep their default timeouts, so --timeout changes only the waits.
+minute has FLUSHALL. At times the primary can send only 100 Mbit/s, and gets values and messages of
+up to 15 MB. That alone must cause no election, and their sender must get no error. The nodes keep
+their default timeouts, so --timeout changes only the waits.
 
 Needs root, /dev/net/tun, build/release (scripts/build) and the stock servers (scripts/install-deps
 --all). It removes everything that it created.

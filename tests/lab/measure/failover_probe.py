@@ -10,8 +10,10 @@ if there is one.
 from __future__ import annotations
 
 import contextlib
+import functools
 import os
 import random
+import re
 import socket
 import ssl
 import threading
@@ -32,6 +34,7 @@ READ_S = 0.001
 LOAD_S = (0.15, 0.25)  # before the fault; the spread keeps it out of step with heartbeats
 AFTER_S = 0.05  # the winner declares FAIL after its first write, so the reader goes on
 GIVE_UP_S = 40
+WHILE_TAKING_OVER = re.compile("LOADING This node (has not joined|is waiting for the other)")
 
 
 def ask(address: Address, *words: object) -> Any:
@@ -134,10 +137,11 @@ class Punctual(Background):
 class Retrier(Punctual):
     """Increments the key at a replica from the fault on, until one of the replicas accepts that."""
 
-    def __init__(self, link: Connection, key: str, struck: threading.Event,
+    def __init__(self, connect: Callable[[], Connection], key: str, struck: threading.Event,
                  accepted: threading.Event) -> None:
         super().__init__("at a replica", RETRY_S)
-        self.link, self.key, self.struck, self.accepted = link, key, struck, accepted
+        self.connect, self.link = connect, connect()
+        self.key, self.struck, self.accepted = key, struck, accepted
         self.value, self.acknowledged_s, self.refused_s, self.paused_s = 0, 0.0, 0.0, 0.0
 
     def turn(self) -> None:
@@ -149,8 +153,11 @@ class Retrier(Punctual):
             self.acknowledged_s = time.monotonic()
             self.paused_s = sent_s - (self.refused_s or sent_s)
             self.accepted.set()
-        except Refusal:
+        except Refusal as refusal:
             self.refused_s = time.monotonic()
+            # The winner of a replica set closes a client whose write meets its change of role.
+            if WHILE_TAKING_OVER.search(str(refusal)):
+                self.link = self.connect()
         except Down:  # in a replica set, the loser closes its clients when it follows the winner
             self.stopping = True
         if self.accepted.is_set():
@@ -189,11 +196,13 @@ def probe(shard: Shard, strike: Callable[[], object],
     before = {address: last_failover(address) for address in shard.replicas}
     struck, accepted = threading.Event(), threading.Event()
     with contextlib.ExitStack() as stack:
-        links = {address: stack.enter_context(connect(address))
-                 for address in (shard.primary, *other_keys, *shard.replicas)}
-        writer = Writer(links[shard.primary], key, ends_at=(Down,))
-        readers = [Reader(links[voter], other_key) for voter, other_key in other_keys.items()]
-        retriers = [Retrier(links[replica], key, struck, accepted) for replica in shard.replicas]
+        def link(address: Address) -> Connection:
+            return stack.enter_context(connect(address))
+
+        writer = Writer(link(shard.primary), key, ends_at=(Down,))
+        readers = [Reader(link(voter), other_key) for voter, other_key in other_keys.items()]
+        retriers = [Retrier(functools.partial(link, replica), key, struck, accepted)
+                    for replica in shard.replicas]
         with running(writer, *readers, *retriers):
             wait_until(lambda: writer.writes > 0 or not writer.is_alive(), "the first write")
             time.sleep(random.uniform(*LOAD_S))

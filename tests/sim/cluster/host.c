@@ -15,6 +15,7 @@
 #include "tests/sim/cluster/stranger.h"
 #include "tests/sim/cluster/world.h"
 #include "tests/unit/cluster/settings.h"
+#include "tests/unit/cluster/view_check.h"
 
 #define CLOCK_MS_SPREAD 1000000u
 #define UNIX_MS         1700000000000ull

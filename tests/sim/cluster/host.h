@@ -52,7 +52,7 @@ struct replication {      /* repl.c */
 	uint32_t led_history; /* the history that it began as a primary at its start; else none */
 	/* This process has stopped waiting for a replica (restart.h "No bound"). */
 	bool gave_up;
-	bool owes_stamp;       /* it is a primary whose history has no term of its own yet */
+	bool owes_stamp;       /* it is a primary whose history has no generation of its own yet */
 	struct dataset belief; /* what the node itself believes of its copy */
 };
 

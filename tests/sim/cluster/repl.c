@@ -40,7 +40,7 @@ repl_loads_file(const struct world *w, const struct host *h)
 	return w->now_us < h->repl.loaded_us;
 }
 
-/* As repl_facts_undecided(): a primary that was replaced refuses until its role has changed. */
+/* As STOP_UNDECIDED: a primary that was replaced refuses until its role has changed. */
 static bool
 refuses(const struct world *w, const struct host *primary)
 {
@@ -278,8 +278,8 @@ stamp_history(struct world *w, struct host *h)
 	    !node_is_primary(&c->nodes[0]))
 		return;
 	struct history_stamp stamp = position_stamp(c), held = repl_stamp(w, h);
-	if (held.shard == stamp.shard && held.term >= stamp.term)
-		stamp.term = held.term + 1;
+	if (held.shard == stamp.shard && held.generation >= stamp.generation)
+		stamp.generation = held.generation + 1;
 	w->histories.list[h->repl.copy.history].stamp = stamp;
 	h->repl.owes_stamp = false;
 }

@@ -367,7 +367,7 @@ host_freeze(struct host *host, bool frozen)
 bool
 host_is_replica(const struct host *host)
 {
-	return host->alive && host->node.repl->role == REPL_REPLICA;
+	return host->alive && node_follows(host->node.repl->group);
 }
 
 uint64_t

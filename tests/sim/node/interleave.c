@@ -31,8 +31,8 @@ at_switch_point(void *owner, enum lock_moment moment)
 {
 	const struct server *server = owner;
 	struct host *host = host_of(server);
-	struct lcore_stall *stall = &host->stalls[server->member];
-	if (scheduler_self() != host->tasks[server->member + 1])
+	struct lcore_stall *stall = &host->stalls[server->number];
+	if (scheduler_self() != host->tasks[server->number + 1])
 		return;
 	if (is_due(stall, server, moment))
 		stall->state = STALL_REACHED;

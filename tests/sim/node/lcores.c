@@ -850,6 +850,7 @@ static const struct story stories[] = {
 	ALONE(link_ends_without_an_mbuf),
 	ALONE(link_ends_without_memory_for_a_command),
 	ALONE(link_ends_if_its_file_is_unreadable),
+	ALONE(link_ends_rather_than_lose_open_slots),
 	ALONE(longest_auth_reaches_the_primary),
 	ALONE(link_ends_at_an_argument_of_4_gb),
 	ALONE(link_reads_a_part_at_a_time),

@@ -73,6 +73,7 @@ void replica_is_cut_when_it_connects_again(struct host *host);
 void link_ends_without_an_mbuf(struct host *host);
 void link_ends_without_memory_for_a_command(struct host *host);
 void link_ends_if_its_file_is_unreadable(struct host *host);
+void link_ends_rather_than_lose_open_slots(struct host *host);
 void longest_auth_reaches_the_primary(struct host *host);
 void link_ends_at_an_argument_of_4_gb(struct host *host);
 void link_reads_a_part_at_a_time(struct host *host);

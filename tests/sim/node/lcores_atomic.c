@@ -47,10 +47,10 @@ static const struct change {
 	{"the node becomes a replica", SLOT_LOCAL, SLOT_MODE_OK | SLOT_MODE_REPLICA},
 	{"the node becomes stale", SLOT_LOCAL,
 	 SLOT_MODE_OK | SLOT_MODE_REPLICA | SLOT_MODE_STALE_REFUSED},
-	{"the synchronous set is lost", SLOT_LOCAL, SLOT_MODE_OK, GROUP_NO_SYNC_WRITES},
-	{"the lease ends", SLOT_LOCAL, SLOT_MODE_OK, GROUP_NO_SYNC_WRITES | GROUP_NO_SYNC_READS},
-	{"the append-only file fails", SLOT_LOCAL, SLOT_MODE_OK, GROUP_AOF_FAILED},
-	{"another script becomes busy", SLOT_LOCAL, SLOT_MODE_OK, GROUP_BUSY},
+	{"the synchronous set is lost", SLOT_LOCAL, SLOT_MODE_OK, STOP_NO_SYNC_WRITES},
+	{"the lease ends", SLOT_LOCAL, SLOT_MODE_OK, STOP_NO_SYNC_WRITES | STOP_NO_SYNC_READS},
+	{"the append-only file fails", SLOT_LOCAL, SLOT_MODE_OK, STOP_AOF_FAILED},
+	{"another script becomes busy", SLOT_LOCAL, SLOT_MODE_OK, STOP_BUSY},
 	{"a save fails", SLOT_LOCAL, SLOT_MODE_OK, .save_fails = true},
 	{"the last good replica leaves", SLOT_LOCAL, SLOT_MODE_OK, .replica_leaves = true},
 	{"memory fills up", SLOT_LOCAL, SLOT_MODE_OK, .memory_fills = true},
@@ -69,7 +69,7 @@ publish(struct host *host, const struct change *from, const struct change *to)
 		slot_table_set(table, (uint16_t)slot, word);
 	slot_table_set_mode(table, to->mode, OTHER_NODE);
 	slot_table_publish(table);
-	atomic_store(&group->closed, to->closed);
+	atomic_store(&group->stops, to->closed);
 	atomic_store(&group->save_failed, to->save_fails);
 	atomic_store(&group->good_replicas, !to->replica_leaves);
 	atomic_fetch_add(&group->budget.taken, (to->memory_fills - from->memory_fills) * FULL);

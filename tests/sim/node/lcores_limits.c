@@ -92,7 +92,9 @@ migrate_writes_a_part_in_each_turn(struct host *host)
 	caller_ask(&c, &answer, "SET %s first", key_name(2)); /* it opens the connection */
 	caller_say(&c, "MIGRATE " TARGET " %s 0 5000", key_name(2));
 	ASSERT(caller_accept(&target, SOON_US));
-	caller_send(&target, "+OK\r\n+OK\r\n", 10);
+	caller_send(&target, "+OK\r\n", 5); /* SELECT */
+	pass(SOON_US);
+	caller_send(&target, "+OK\r\n", 5);
 	caller_hear(&c, &answer);
 	caller_put(&c, &answer, key_name(2), 3 * MIGRATE_TURN_MAX);
 	freeze(host, 2, true);
@@ -126,9 +128,10 @@ most_deleted_in_a_turn(struct host *host, unsigned count)
 	}
 	caller_say(&c, "MIGRATE " TARGET "  0 5000 KEYS%s", names);
 	ASSERT(caller_accept(&target, SOON_US));
+	caller_send(&target, "+OK\r\n", 5); /* SELECT */
 	pass(SOON_US);
 	freeze(host, 2, true);
-	for (unsigned i = 0; i < 1 + count; i++) /* SELECT is answered too */
+	for (unsigned i = 0; i < count; i++)
 		caller_send(&target, "+OK\r\n", 5);
 	pass(QUICK_US);
 	for (unsigned turns = 0; turns < 5; turns++) {

@@ -187,13 +187,14 @@ migrate_waits_for_a_busy_slot(struct host *host)
 	stall_release(host, HOLDER);
 	ASSERT(caller_accept(&target, SOON_US));
 	expect_reply(&writes, "OK");
-	pass(QUICK_US);
+	caller_send(&target, "+OK\r\n", 5); /* SELECT */
+	pass(SOON_US);
 	size_t len = caller_read(&target, text, sizeof(text), SOON_US);
 	expect(memmem(text, len, "written", 7) != NULL, "the target does not get the value");
 	caller_say(&writes, "APPEND k1 x");
 	expect_silence(&writes, "a write of the moving key");
 	hold_key(&holder, host, "k1");
-	caller_send(&target, "+OK\r\n+OK\r\n", 10);
+	caller_send(&target, "+OK\r\n", 5);
 	expect_silence(&c, "the deletion");
 	release_key(&holder, host);
 	expect_reply(&c, "OK");

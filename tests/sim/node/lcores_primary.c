@@ -10,7 +10,9 @@
 
 #include "app/data/repl/replica/sync_end.h"
 #include "app/data/repl/replica/sync_state.h"
+#include "app/db/store/slot_table.h"
 #include "app/net/tcp/stack_internal.h"
+#include "app/sys/threads/ipc/mail.h"
 #include "proto/base/assert.h"
 #include "tests/sim/node/lcores.h"
 #include "tests/sim/node/scheduler.h"
@@ -185,6 +187,32 @@ link_ends_if_its_file_is_unreadable(struct host *host)
 	SEND(&link, RDB_TAIL);
 	pass(3 * SOON_US);
 	expect_end(host, &link, SYNC_END_READ_FAILED);
+	expect_recovery(&admin, &link);
+}
+
+/* Valkey lists its open slots in the snapshot, and here the ring to the control lcore is full. Only
+ * a cluster node heeds the list, so this one has a slot table while its control lcore stands. */
+void
+link_ends_rather_than_lose_open_slots(struct host *host)
+{
+	static struct slot_table slots;
+	struct caller admin, link;
+	struct mail mail;
+	dial(&admin, host, 2);
+	make_replica(&admin, &link);
+	begin_full_sync(&link);
+	freeze(host, 0, true);
+	while (mail_send(host->node.mailboxes, 1, 0, MAIL_COUNTED, 0, 0))
+		;
+	host->node.repl->slots = &slots;
+	SEND(&link, "$92\r\nREDIS0009\xfa\23cluster-slot-states\53"
+		    "7>" HISTORY ",\xfe\0\0\1k\3old" RDB_TAIL);
+	pass(SOON_US);
+	host->node.repl->slots = nullptr;
+	while (mail_receive(host->node.mailboxes, 0, &mail, 1) > 0)
+		;
+	freeze(host, 0, false);
+	expect_end(host, &link, SYNC_END_NO_MEMORY);
 	expect_recovery(&admin, &link);
 }
 

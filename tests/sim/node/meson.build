@@ -2,7 +2,7 @@
 sim_env = declare_dependency(dependencies: [keeper_dep, jemalloc], link_args: [
   '-Wl,--wrap=lzf_compress,--wrap=rte_eth_dev_info_get', # env.c, net.c
   '-Wl,--wrap=timeline_on_effect,--wrap=deferred_effects_free']) # interleave.c
-volume_args = '-Wl,--wrap=write,--wrap=fsync,--wrap=fdatasync,--wrap=_exit' # volume.h
+volume_args = '-Wl,--wrap=write,--wrap=fsync,--wrap=fdatasync,--wrap=_exit,--wrap=pthread_mutex_lock' # volume.h
 sim_node = executable('sim_node',
   files('arena.c', 'book.c', 'caller.c', 'client.c', 'contention.c', 'contention_clients.c',
     'disk.c', 'env.c', 'excuses.c', 'host.c', 'interleave.c', 'ledger.c', 'main.c', 'nemesis.c',
@@ -15,8 +15,9 @@ sim_node = executable('sim_node',
     'batch.c', 'chaos/known.c', 'chaos/operators.c', 'chaos/promises.c', 'chaos/serial.c', 'chaos/unserved.c'),
   link_args: volume_args,
   include_directories: root,
-  dependencies: [sim_env, history_dep],
-  c_args: dpdk_args)
+  dependencies: [sim_env, history_dep, cluster_dep],
+  # FORTIFY refuses a longjmp() to another task's stack, and a format that skips a numbered argument.
+  c_args: [dpdk_args, '-U_FORTIFY_SOURCE'])
 sim_machine = sim_node.extract_objects('arena.c', 'caller.c', 'disk.c', 'env.c', 'host.c',
   'interleave.c', 'net.c', 'scheduler.c')
 # Single stories of one node and its lcores, told by hand.
@@ -40,19 +41,20 @@ sim_lossless = executable('sim_lossless',
   c_args: dpdk_args)
 # scheduler.c tells AddressSanitizer of its stack switches. ThreadSanitizer has nothing to see here.
 if get_option('b_sanitize') != 'thread'
-  test('sim/node', sim_node, args: ['--seeds', unsanitized ? '30' : '2'], suite: ['sim', 'full'], priority: 1, timeout: 900)
-  # The unserved seconds are about 4 and 44 for shards with a fault, and 0 and 3 for the others.
+  # The unserved seconds are about 4 and 45 for shards with a fault, and 0 and 3 for the others.
   # 9 % of the former wait over 70 s, for example for a machine that stays down, so the p90 needs
-  # many seeds.
-  if unsanitized
-    test('sim/node_unserved', sim_node, args: ['--seeds', '90', '--bounds', '7,60,0.5,8'], suite: ['sim', 'full'], priority: 2, timeout: 1800)
-  endif
+  # many seeds. A change of timing lets some seeds draw other faults.
+  seeds = unsanitized ? ['--seeds', '90', '--bounds', '7,60,0.5,8'] : ['--seeds', '2']
+  test('sim/node', sim_node, args: seeds, suite: ['sim', 'full'], priority: 2, timeout: 1800)
   test('sim/node_brief', sim_node, args: ['--seeds', unsanitized ? '4' : '1'], suite: ['sim', 'brief'], priority: 1, timeout: 300)
-  test('sim/node_single', sim_node, args: ['--fault', 'single', '--first', '20', '--seeds', unsanitized ? '15' : '3'], suite: ['sim', 'full'], priority: 1, timeout: 300)
+  test('sim/node_single', sim_node, args: ['--fault', 'single', '--first', '20', '--seeds', unsanitized ? '7' : '3'], suite: ['sim', 'full'], priority: 1, timeout: 300)
+  if unsanitized
+    test('sim/node_single_more', sim_node, args: ['--fault', 'single', '--first', '27', '--seeds', '8'], suite: ['sim', 'more'], timeout: 300)
+  endif
   test('sim/node_single_brief', sim_node, args: ['--fault', 'single', '--first', '22', '--seeds', unsanitized ? '5' : '1'], suite: ['sim', 'brief'], priority: 1, timeout: 300)
   # This seed has a single node.
   test('sim/node_alone', sim_node, args: ['--fault', 'single', '--first', '20', '--seeds', '1'], suite: ['sim', 'brief'], timeout: 300)
-  foreach fault : ['aof', 'migration']
+  foreach fault : ['aof', 'migration', 'recall']
     test('sim/node_' + fault, sim_node, args: ['--fault', fault, '--seeds', unsanitized ? '8' : '2'], suite: 'sim', timeout: 300)
   endforeach
   test('sim/lossless', sim_lossless, args: ['--seeds', unsanitized ? '6' : '2'], suite: ['sim', 'full'], timeout: 300)

@@ -42,7 +42,7 @@ name_key(const struct host *host, unsigned number, char key[KEY_MAX])
 static bool
 is_paused(const struct host *host)
 {
-	return atomic_load(&host->node.repl->facts->paused_until_us) != 0;
+	return atomic_load(&host->node.group.failover_until_us) != 0;
 }
 
 /* Returns when the pause ends; 0: there is none. The replica does not hear from its primary, so it

@@ -1,9 +1,11 @@
 /* tests/sim/node/restarts.c - each round has a trouble, and then an end of the process. */
 #include "tests/sim/node/restarts.h"
 
+#include <stdio.h>
 #include <stdlib.h>
 
 #include "proto/base/assert.h"
+#include "proto/base/fields.h"
 #include "tests/sim/node/book.h"
 #include "tests/sim/node/env.h"
 #include "tests/sim/node/ledger.h"
@@ -24,6 +26,7 @@
 #define LOOK_US       5000
 #define REWRITE_STEPS 40 /* about so many has a rewrite, and a start has fewer */
 #define START_STEPS   24
+#define SAVE_STEPS    28 /* about so many has a save, with its two notes */
 
 struct run {
 	struct world *world;
@@ -302,6 +305,85 @@ restarts_tell(struct world *w)
 	open_ledger(r, policies[policy]);
 	for (unsigned round = 0; round < ROUNDS && !violated(); round++)
 		run_round(r);
+	callers_end();
+	for (unsigned i = 0; i < w->host_count; i++)
+		volume_unmount(&w->hosts[i]);
+	free(r);
+}
+
+/* ---- without an append-only file ---- */
+
+static void
+promise_what_replica_has(struct run *r)
+{
+	for (struct account *a = r->ledger.accounts; a < r->ledger.accounts + LEDGER_ACCOUNTS;
+	     a++) {
+		char key[sizeof(a->tag) + 1];
+		uint64_t version = 0;
+		snprintf(key, sizeof(key), "%sn", a->tag);
+		ASSERT(field_number(host_string(&r->world->hosts[1], key), UINT32_MAX, &version));
+		a->written = (uint32_t)version;
+	}
+}
+
+static void
+run_recall_round(struct run *r)
+{
+	struct answer answer;
+	ledger_start(&r->ledger);
+	scheduler_sleep(scheduler_random(WORK_US));
+	if (scheduler_random(4) == 0)
+		operator_ask(1, &answer, "BGSAVE");
+	if (scheduler_random(3) != 0)
+		await_step(r, STEPS_ALL, SAVE_STEPS, "BGSAVE");
+	volume_crash(r->victim);
+	ledger_stop(&r->ledger);
+	promise_what_replica_has(r);
+	while (scheduler_random(3) == 0) { /* it crashes while it takes the writes back */
+		host_boot(r->victim);
+		volume_set_trap(r->victim, STEPS_ALL, (unsigned)scheduler_random(START_STEPS));
+		volume_await_trap(r->victim, scheduler_random(FAULT_US));
+		volume_crash(r->victim);
+	}
+	host_boot(r->victim);
+	await_load(r->victim);
+	ledger_recover(&r->ledger, false);
+	if (!violated())
+		shards_compare_pair(r->world, &(struct pair){.primary = 0, .replica = 1});
+}
+
+void
+restarts_tell_recall(struct world *w)
+{
+	/* clang-format off */
+	const char *const directives[] = {
+		"replicaof", "10.0.0.1 6379", /* the primary begins behind this */
+		"save", "3600 1",
+		"repl-backlog-size", scheduler_random(2) == 0 ? "16384" : "1mb",
+		"repl-timeout", "5",
+		NULL};
+	/* clang-format on */
+	struct answer answer;
+	struct run *r = calloc(1, sizeof(*r));
+	ASSERT(r != NULL);
+	r->world = w;
+	r->victim = &w->hosts[0];
+	r->ledger.counts = &w->clients;
+	r->ledger.pause_us = PAUSE_US;
+	r->ledger.logged_from_us = NEVER;
+	for (unsigned i = 0; i < w->host_count; i++) {
+		w->hosts[i].shape.directives = i == 0 ? directives + 2 : directives;
+		volume_mount(&w->hosts[i]);
+		host_boot(&w->hosts[i]);
+	}
+	callers_begin(w->host_count);
+	operator_ask(0, &answer, "CONFIG SET appendonly yes"); /* ledger_open() waits for it */
+	open_ledger(r, "no");
+	operator_ask(0, &answer, "CONFIG SET appendonly no");
+	shards_compare_pair(w, &(struct pair){.primary = 0, .replica = 1});
+	scheduler_sleep(EVERYSEC_US); /* the note follows the directive */
+	for (unsigned round = 0; round < ROUNDS && !violated(); round++)
+		run_recall_round(r);
 	callers_end();
 	for (unsigned i = 0; i < w->host_count; i++)
 		volume_unmount(&w->hosts[i]);

@@ -7,3 +7,6 @@ struct world;
 
 /* The world has one or two hosts, which have not been booted. */
 void restarts_tell(struct world *w);
+/* The same for a primary with only RDB files, and its replica. Only the primary crashes, and must
+ * then serve all that the replica had (app/data/repl/recall.h). */
+void restarts_tell_recall(struct world *w);

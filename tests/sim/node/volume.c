@@ -286,6 +286,7 @@ ssize_t __wrap_write(int fd, const void *bytes, size_t len);
 int __real_fsync(int fd);
 int __wrap_fsync(int fd);
 int __wrap_fdatasync(int fd);
+int __wrap_pthread_mutex_lock(pthread_mutex_t *mutex);
 [[noreturn]] void __real__exit(int status);
 [[noreturn]] void __wrap__exit(int status);
 
@@ -335,6 +336,16 @@ int
 __wrap_fdatasync(int fd)
 {
 	return __wrap_fsync(fd);
+}
+
+/* A helper may be in a step while it has a lock, and all tasks share one thread. */
+int
+__wrap_pthread_mutex_lock(pthread_mutex_t *mutex)
+{
+	int rc;
+	while ((rc = pthread_mutex_trylock(mutex)) == EBUSY)
+		scheduler_sleep(LOOK_US);
+	return rc;
 }
 
 /* A node exits on a helper thread after a fault of its disk. Any other exit is an error. */

@@ -146,6 +146,13 @@ tell_of_restarts(struct world *w)
 	restarts_tell(w);
 }
 
+static void
+tell_of_recalls(struct world *w)
+{
+	create_hosts(w, 2, false);
+	restarts_tell_recall(w);
+}
+
 /* One feature or one fault at a time, with expectations that hold only then. */
 static void
 tell_of_single(struct world *w)
@@ -155,6 +162,8 @@ tell_of_single(struct world *w)
 	const char *fault = w->options.fault;
 	if (fault != NULL && strcmp(fault, "aof") == 0)
 		tell_of_restarts(w);
+	else if (fault != NULL && strcmp(fault, "recall") == 0)
+		tell_of_recalls(w);
 	else if (fault != NULL ? strcmp(fault, "stock") == 0 : w->options.seed % ALONE_ONE == 5)
 		tell_of_stock(w);
 	else if (fault != NULL ? strcmp(fault, "pair") == 0 : w->options.seed % PAIR_ONE == 3)

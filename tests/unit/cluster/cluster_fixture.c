@@ -10,6 +10,7 @@
 #include "cluster/membership/role.h"
 #include "cluster/slots/slots.h"
 #include "tests/unit/cluster/settings.h"
+#include "tests/unit/cluster/view_check.h"
 
 #define CONNS_MAX 100000
 

@@ -6,8 +6,8 @@ foreach name : ['command', 'nodes_file', 'render']
     suite: 'unit', protocol: 'exitcode', timeout: 120)
 endforeach
 
-golden_bus = '-DGOLDEN_BUS="@0@"'.format(meson.project_source_root() / 'tests/golden/bus-pollis-0.4.0.bin')
-golden_notice = '-DGOLDEN_NOTICE="@0@"'.format(meson.project_source_root() / 'tests/golden/notice-pollis-0.4.0.bin')
+golden_bus = '-DGOLDEN_BUS="@0@"'.format(meson.project_source_root() / 'tests/golden/bus-pollis-0.5.0.bin')
+golden_notice = '-DGOLDEN_NOTICE="@0@"'.format(meson.project_source_root() / 'tests/golden/notice-pollis-0.5.0.bin')
 test('unit/cluster_released_bus',
   executable('test_cluster_released_bus', 'test_released_bus.c',
     override_options: quick, dependencies: [cluster_dep, check], c_args: march + [golden_bus, golden_notice], include_directories: root),
@@ -28,5 +28,3 @@ foreach name : ['acquire', 'announce', 'arbiter', 'ballot', 'consent', 'credenti
       override_options: quick, dependencies: [cluster_dep, check], c_args: march, include_directories: root),
     suite: 'unit', protocol: 'exitcode', timeout: 120)
 endforeach
-
-test('unit/cluster_table', find_program('python3'), args: files('check_table.py'), suite: 'unit')

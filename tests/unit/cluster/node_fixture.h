@@ -17,6 +17,7 @@
 #include "cluster/core/view.h"
 #include "cluster/detection/failure.h"
 #include "tests/unit/cluster/settings.h"
+#include "tests/unit/cluster/view_check.h"
 
 #define HAND_T       1000 /* node timeout */
 #define HAND_NODES   64

@@ -19,7 +19,8 @@ node_fixture_make_quick(struct node_fixture *h)
 	h->c->config.node_timeout_ms = 60000;
 	for (uint32_t i = 1; i < h->c->high; i++) {
 		struct node *n = &h->c->nodes[i];
-		n->quick_election = n->two_phases = n->pong_on_out = true;
+		n->kind = PEER_QUICK;
+		n->pong_on_out = true;
 		n->offset_ms = h->facts.now_ms;
 	}
 	node_fixture_settle(h);
@@ -29,8 +30,8 @@ static inline struct bus_head *
 node_fixture_quick_frame(struct node_fixture *h, enum bus_type type, uint32_t from)
 {
 	struct bus_head *head = node_fixture_frame(h, type, from);
-	head->message_flags = h->c->nodes[from].quick_election ? BUS_QUICK_ELECTION : 0;
-	head->message_flags |= h->c->nodes[from].two_phases ? BUS_TWO_PHASES : 0;
+	head->message_flags =
+		h->c->nodes[from].kind == PEER_QUICK ? BUS_QUICK_ELECTION | BUS_TWO_PHASES : 0;
 	return head;
 }
 
@@ -50,7 +51,7 @@ node_fixture_detector(struct node_fixture *h, uint32_t from, enum module_type ty
 		      struct beat beat, uint32_t about)
 {
 	uint8_t payload[DETECTOR_BEAT_LEN + NODE_ID_LEN];
-	store_be64(payload, beat.term);
+	store_be64(payload, beat.series);
 	store_be64(payload + 8, beat.sent_ms);
 	store_be64(payload + 16, beat.timeout_ms);
 	if (about != NODE_NONE)

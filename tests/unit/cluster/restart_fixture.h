@@ -28,7 +28,7 @@ static inline void
 hear(struct shard *s, uint32_t node, uint64_t offset, uint16_t message_flags)
 {
 	struct bus_head *head = node_fixture_frame(s->h, BUS_PING, node);
-	head->history = s->h->c->nodes[node].history;
+	head->generation = s->h->c->nodes[node].generation;
 	head->offset = offset;
 	head->message_flags = message_flags;
 	node_fixture_deliver(s->h, node);
@@ -38,7 +38,7 @@ static inline void
 pong(struct shard *s, uint32_t node, uint64_t offset)
 {
 	struct bus_head *head = node_fixture_frame(s->h, BUS_PONG, node);
-	head->history = s->h->c->nodes[node].history;
+	head->generation = s->h->c->nodes[node].generation;
 	head->offset = offset;
 	node_fixture_deliver(s->h, node);
 }
@@ -62,7 +62,7 @@ rounds(const struct shard *s)
 	return s->h->c->counters.traced[TRACE_HANDOVER_STARTED];
 }
 
-/* The replica has no history, so it counts as a stock node. */
+/* The replica has no generation, so it counts as a stock node. */
 static inline struct shard
 yielding(void)
 {

@@ -206,7 +206,8 @@ START_TEST(two_redis_replicas_wait_for_one_another_with_fast_elections_too)
 		if (i == FIRST_HAS_FAILED)
 			failure_set_flags(p.h->c, p.r, NODE_FAIL);
 		p.r = node_fixture_replica(p.h, 's', p.b);
-		polling_request(&p)->message_flags = i == SECOND_IS_OURS ? BUS_QUICK_ELECTION : 0;
+		polling_request(&p)->message_flags =
+			i == SECOND_IS_OURS ? BUS_QUICK_ELECTION | BUS_TWO_PHASES : 0;
 		ck_assert_int_eq(polling_answer(&p),
 				 i == BOTH_REDIS ? BALLOT_TOO_SOON : BALLOT_GRANTED);
 		node_fixture_free(p.h);

@@ -10,6 +10,7 @@
 #include "cluster/detection/failure.h"
 #include "cluster/formats/render.h"
 #include "tests/unit/cluster/reply.h"
+#include "tests/unit/cluster/view_check.h"
 #include "tests/unit/runner.h"
 
 #define WORDS_MAX 16

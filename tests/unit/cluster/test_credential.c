@@ -12,7 +12,9 @@ static void
 tell_key(struct cluster_fixture *t, uint32_t node, const struct bus_key *told)
 {
 	cluster_fixture_begin(t, 1);
-	credential_on_key(cluster_fixture_view(t, 1), node, told);
+	const struct credential shown =
+		told != NULL ? (struct credential){CREDENTIAL_SIGNS, *told} : (struct credential){};
+	credential_set(cluster_fixture_view(t, 1), node, &shown);
 	ck_assert(cluster_fixture_view(t, 1)->save_wanted);
 	cluster_fixture_end(t, 1);
 }

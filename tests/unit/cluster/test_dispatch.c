@@ -43,7 +43,13 @@ END_TEST
 
 START_TEST(an_unknown_number_is_refused_unless_it_is_another_modules)
 {
-	static const uint8_t types[] = {0, MODULE_CHALLENGE, MODULE_PROOF, MODULE_TYPE_COUNT, 255};
+	static const uint8_t types[] = {0,
+					MODULE_CHALLENGE,
+					MODULE_PROOF,
+					MODULE_FIRST_PROOF,
+					MODULE_HEARD_AT,
+					MODULE_TYPE_COUNT,
+					255};
 	begin();
 	for (size_t i = 0; i < sizeof(types); i++) {
 		ck_assert_int_eq(deliver((struct bus_module){module_id(), types[i], SPAN("a")}),

@@ -255,11 +255,11 @@ START_TEST(failed_shards_of_smaller_id_go_first_on_demand)
 	node_fixture_settle(b.h);
 	node_fixture_tick(b.h, 1); /* counts replicas */
 	failure_set_flags(b.h->c, a, NODE_FAIL);
-	cluster_config(b.h->c)->failed_primary_rank = true;
+	cluster_config(b.h->c)->fast_election = true;
 	fail_primary(&b);
-	ck_assert_uint_eq(b.h->c->election.shard_rank, 1);
-	ck_assert_uint_ge(node_fixture_traced(b.h, TRACE_ELECTION_WAITING)->number,
-			  ELECTION_DELAY_MS + ELECTION_SHARD_RANK_MS);
+	ck_assert_uint_eq(election_shard_rank(b.h->c), 1);
+	ck_assert_uint_eq(node_fixture_traced(b.h, TRACE_ELECTION_WAITING)->number,
+			  ELECTION_FAST_RANK_MS);
 	/* Long gone: no longer waited for. */
 	b.h->c->nodes[a].fail_ms = b.h->facts.now_ms - 10 * HAND_T - 1;
 	ck_assert_uint_eq(election_shard_rank(b.h->c), 0);

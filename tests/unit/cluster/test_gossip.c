@@ -175,6 +175,89 @@ START_TEST(a_node_heard_of_is_added_as_it_was_told)
 }
 END_TEST
 
+/* Node 1 signs. Returns what we know of x after its gossip. */
+static struct credential
+hear_key(struct node_fixture *h, struct credential told, bool is_reached)
+{
+	struct bus_gossip *entry = hear(h, 'x', NODE_PRIMARY);
+	entry->credential = told;
+	entry->is_reached = is_reached;
+	h->msg.ping.extensions = BUS_EXT_KEYS;
+	node_fixture_deliver(h, 1);
+	const struct node_id id = node_fixture_id('x');
+	return h->c->nodes[view_find(h->c, &id)].credential;
+}
+
+START_TEST(a_member_that_signs_introduces_a_node_only_with_its_key)
+{
+	const struct credential first = {CREDENTIAL_SIGNS, {{1}}},
+				second = {CREDENTIAL_SIGNS, {{2}}};
+	const struct credential plain = {CREDENTIAL_PLAIN}, weaker = {CREDENTIAL_KEYED, {{1}}};
+	const struct node_id id = node_fixture_id('x');
+	struct node_fixture *h = crowd_new(1);
+	h->c->nodes[1].credential = (struct credential){CREDENTIAL_DIRECT, {{9}}};
+	hear(h, 'x', NODE_PRIMARY);
+	node_fixture_deliver(h, 1);
+	ck_assert_uint_eq(view_find(h->c, &id), NODE_NONE);
+	ck_assert_int_eq(hear_key(h, plain, false).state, CREDENTIAL_UNKNOWN);
+	ck_assert_int_eq(hear_key(h, first, false).state, CREDENTIAL_SIGNS);
+	ck_assert_int_eq(hear_key(h, weaker, true).state, CREDENTIAL_SIGNS);
+	ck_assert_uint_eq(hear_key(h, second, false).key.bytes[0], 1);
+	ck_assert_uint_eq(hear_key(h, second, true).key.bytes[0], 2);
+	ck_assert_int_eq(hear_key(h, plain, false).state, CREDENTIAL_SIGNS);
+	ck_assert_int_eq(hear_key(h, plain, true).state, CREDENTIAL_PLAIN);
+	uint32_t x = view_find(h->c, &id);
+	view_set_out(h->c, x, view_new_link(h->c, x));
+	h->c->nodes[x].out_up = true;
+	ck_assert_int_eq(hear_key(h, first, true).state, CREDENTIAL_PLAIN);
+	node_fixture_free(h);
+}
+END_TEST
+
+START_TEST(gossip_raises_the_state_of_a_key_until_its_node_dials_us)
+{
+	const struct credential old = {CREDENTIAL_KEYED, {{1}}},
+				direct = {CREDENTIAL_DIRECT, {{1}}};
+	const struct node_id id = node_fixture_id('x');
+	struct node_fixture *h = crowd_new(1);
+	hear_key(h, old, false);
+	ck_assert_int_eq(hear_key(h, direct, false).state, CREDENTIAL_DIRECT);
+	uint32_t x = view_find(h->c, &id);
+	h->c->nodes[x].credential = old;
+	h->c->nodes[x].cport++;
+	ck_assert_int_eq(hear_key(h, direct, false).state, CREDENTIAL_SIGNS);
+	h->c->nodes[x].credential = old;
+	struct bus_gossip *entry = hear(h, 'x', NODE_PRIMARY);
+	entry->credential = direct;
+	entry->cport = h->c->nodes[x].cport;
+	memcpy(h->c->nodes[x].ip, memcpy(entry->ip, "x.example", 10), BUS_IP_LEN);
+	h->msg.ping.extensions = BUS_EXT_KEYS;
+	node_fixture_deliver(h, 1);
+	ck_assert_int_eq(h->c->nodes[x].credential.state, CREDENTIAL_SIGNS);
+	h->c->nodes[x].credential = old;
+	view_set_in(h->c, x, 1001);
+	ck_assert_int_eq(hear_key(h, direct, true).state, CREDENTIAL_KEYED);
+	node_fixture_free(h);
+}
+END_TEST
+
+START_TEST(keys_go_only_to_a_member_that_signs)
+{
+	struct node_fixture *h = crowd_new(2);
+	h->c->nodes[2].credential = (struct credential){CREDENTIAL_DIRECT, {{2}}};
+	for (uint8_t state = CREDENTIAL_PLAIN; state <= CREDENTIAL_DIRECT; state++) {
+		h->c->nodes[1].credential.state = state;
+		node_fixture_frame(h, BUS_PING, 1);
+		node_fixture_deliver(h, 1);
+		const struct bus_ping *pong = &node_fixture_sent(h, BUS_PONG)->msg->ping;
+		ck_assert(((pong->extensions & BUS_EXT_KEYS) != 0) == (state >= CREDENTIAL_SIGNS));
+		ck_assert(pong->gossip_count == 0 ||
+			  pong->gossip[0].credential.state == CREDENTIAL_DIRECT);
+	}
+	node_fixture_free(h);
+}
+END_TEST
+
 START_TEST(a_node_without_address_or_banned_is_not_added)
 {
 	struct node_fixture *h = crowd_new(1);
@@ -460,6 +543,9 @@ main(void)
 			 a_directive_sets_the_share_of_nodes_in_a_section,
 			 some_nodes_are_not_worth_telling, everybody_suspected_is_told_last,
 			 times_are_told_as_unix_seconds, a_node_heard_of_is_added_as_it_was_told,
+			 a_member_that_signs_introduces_a_node_only_with_its_key,
+			 gossip_raises_the_state_of_a_key_until_its_node_dials_us,
+			 keys_go_only_to_a_member_that_signs,
 			 a_node_without_address_or_banned_is_not_added,
 			 a_section_with_an_invalid_id_is_refused_whole, a_full_table_takes_nobody,
 			 a_pong_heard_by_another_saves_a_ping, a_failing_node_may_have_moved,

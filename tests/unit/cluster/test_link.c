@@ -307,6 +307,33 @@ START_TEST(a_stuck_link_is_closed_and_the_wait_goes_on)
 }
 END_TEST
 
+static bool
+moving(void *at_ms, bus_link link, struct link_facts *out)
+{
+	*out = (struct link_facts){};
+	*((link & 1) != 0 ? &out->arrived_ms : &out->left_ms) = *(uint64_t *)at_ms;
+	return true;
+}
+
+START_TEST(a_ping_may_wait_behind_long_messages_while_they_move)
+{
+	struct pair p = pair_new();
+	bus_link old = p.n->out;
+	uint64_t moved_ms = p.n->ping_sent_ms = p.h->facts.now_ms;
+	p.h->facts.link = moving;
+	p.h->facts.link_owner = &moved_ms;
+	for (unsigned i = 0; i < 12; i++) {
+		moved_ms = p.h->facts.now_ms;
+		node_fixture_tick(p.h, HAND_T / 4);
+	}
+	ck_assert_uint_eq(p.n->out, old);
+	ck_assert(!node_has(p.n, NODE_PFAIL | NODE_FAIL));
+	node_fixture_tick(p.h, HAND_T);
+	ck_assert(node_has(p.n, NODE_PFAIL | NODE_FAIL));
+	node_fixture_free(p.h);
+}
+END_TEST
+
 START_TEST(while_data_lcores_stand_still_we_neither_ping_nor_answer)
 {
 	struct pair p = pair_new();
@@ -424,6 +451,7 @@ main(void)
 		a_ping_due_on_a_link_not_yet_up_begins_the_wait,
 		every_second_the_oldest_of_five_is_pinged,
 		a_stuck_link_is_closed_and_the_wait_goes_on,
+		a_ping_may_wait_behind_long_messages_while_they_move,
 		while_data_lcores_stand_still_we_neither_ping_nor_answer,
 		the_answer_leaves_where_the_question_came_in,
 		meet_is_said_again_to_who_answers_but_never_calls, ticks_are_exact_when_asked_for);

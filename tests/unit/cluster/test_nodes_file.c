@@ -6,6 +6,7 @@
 
 #include "cluster/detection/failure.h"
 #include "tests/unit/cluster/reply.h"
+#include "tests/unit/cluster/view_check.h"
 #include "tests/unit/runner.h"
 
 #define TEXT_MAX  (256u * 1024)
@@ -169,7 +170,7 @@ START_TEST(the_restarts_and_the_former_shard_are_kept)
 	struct cluster *c = view_new(NODES_MAX, &config);
 	read_ok(c, golden("pollis-restarts", 1));
 	/* Its replication id was 61d617d36a6eff960000000004000002be7ba34c. */
-	ck_assert_uint_eq(position_stamp(c).term, 0x4000002);
+	ck_assert_uint_eq(position_stamp(c).generation, 0x4000002);
 	ck_assert_uint_eq(position_stamp(c).shard, 0xbe7ba34c);
 	ck_assert_uint_lt(nodes_file_write(c, &facts, text, sizeof(text)), sizeof(text));
 	ck_assert_ptr_nonnull(strstr(text, "vars restarts 1\n"
@@ -240,7 +241,7 @@ START_TEST(the_note_about_an_absent_member_is_kept)
 	struct cluster *c = view_new(NODES_MAX, &config);
 	read_ok(c, golden("pollis-absent", 1));
 	ck_assert(c->nodes[1].is_absent && !c->nodes[2].is_absent);
-	ck_assert(c->nodes[1].absent_at.history == 1 && c->nodes[1].absent_at.offset == 3789);
+	ck_assert(c->nodes[1].absent_at.generation == 1 && c->nodes[1].absent_at.offset == 3789);
 	ck_assert_uint_lt(nodes_file_write(c, &facts, text, sizeof(text)), sizeof(text));
 	ck_assert_ptr_nonnull(
 		strstr(text, "vars absent:f1357ca89b5f659bfd26786b91f6e4ad1383a0c5 1,3789\n"));
@@ -253,7 +254,7 @@ START_TEST(a_file_with_an_orderly_stop_loads)
 	struct cluster *c = view_new(NODES_MAX, &config);
 	read_ok(c, golden("pollis-stopped", 1));
 	const struct run_notes *notes = &c->last_run.found;
-	ck_assert(notes->stop_term == 1 && notes->stop_offset == 73);
+	ck_assert(notes->stop_generation == 1 && notes->stop_offset == 73);
 	free(c);
 }
 END_TEST
@@ -268,6 +269,36 @@ START_TEST(a_file_with_keys_loads)
 	ck_assert_mem_eq(c->nodes[1].credential.key.bytes + BUS_KEY_SIZE - 3, "\x0c\x3e\xc3", 3);
 	ck_assert_int_eq(c->nodes[2].credential.state, CREDENTIAL_UNKNOWN);
 	ck_assert_int_eq(c->nodes[3].credential.state, CREDENTIAL_PLAIN);
+	free(c);
+}
+END_TEST
+
+START_TEST(what_a_member_has_proved_is_kept)
+{
+	char text[2048] = "";
+	struct cluster *c = view_new(NODES_MAX, &config), *again = view_new(NODES_MAX, &config);
+	read_ok(c, golden("pollis-signs", 1));
+	ck_assert_int_eq(c->nodes[1].credential.state, CREDENTIAL_DIRECT);
+	ck_assert_int_eq(c->nodes[2].credential.state, CREDENTIAL_KEYED);
+	c->nodes[3].credential.state = CREDENTIAL_SIGNS;
+	ck_assert_uint_lt(nodes_file_write(c, &facts, text, sizeof(text)), sizeof(text));
+	read_ok(again, span_of(text));
+	for (unsigned i = 1; i <= 3; i++)
+		ck_assert(credential_equal(&again->nodes[i].credential, &c->nodes[i].credential));
+	free(c);
+	free(again);
+}
+END_TEST
+
+START_TEST(the_mark_of_a_copy_is_kept)
+{
+	char text[2048] = "";
+	struct cluster *c = view_new(NODES_MAX, &config);
+	read_ok(c, golden("pollis-copy", 1));
+	ck_assert_str_eq(c->set_note.copy_of, "127.0.0.1@27203");
+	ck_assert_uint_eq(c->set_note.cport, 27201);
+	ck_assert_uint_lt(nodes_file_write(c, &facts, text, sizeof(text)), sizeof(text));
+	ck_assert_ptr_nonnull(strstr(text, "\nvars copyOf 127.0.0.1@27203\n"));
 	free(c);
 }
 END_TEST
@@ -544,6 +575,7 @@ longest_text(uint32_t nodes_max)
 	c->high = nodes_max;
 	c->own_key.exists = true;
 	memset(c->set_note.line, 's', SET_NOTE_MAX - 1);
+	memset(c->set_note.copy_of, 's', sizeof(c->set_note.copy_of) - 1);
 	memset(c->set_note.self, 's', SET_NOTE_SELF_MAX - 1);
 	c->live.current_epoch = c->live.last_vote_epoch = UINT64_MAX;
 	for (uint32_t i = 0; i < nodes_max; i++) {
@@ -557,7 +589,7 @@ longest_text(uint32_t nodes_max)
 		n->absent_at = (struct position){UINT64_MAX, UINT64_MAX};
 		memset(&n->id, 'a', sizeof(n->id));
 		n->shard_id = n->id;
-		n->credential.state = CREDENTIAL_KEYED;
+		n->credential.state = CREDENTIAL_DIRECT;
 		memset(n->ip, 'f', BUS_IP_LEN - 1);
 		memset(n->hostname, 'h', BUS_NAME_MAX - 1);
 		memset(n->nodename, 'n', BUS_NAME_MAX - 1);
@@ -928,7 +960,8 @@ main(void)
 		a_roster_of_the_first_form_gets_our_primary, a_file_with_a_promise_and_a_note_loads,
 		a_file_with_a_revocable_claim_loads, a_file_with_the_note_of_a_grant_loads,
 		a_file_with_an_orderly_stop_loads, the_note_about_an_absent_member_is_kept,
-		a_file_with_keys_loads, the_line_of_a_replica_set_is_kept,
+		a_file_with_keys_loads, what_a_member_has_proved_is_kept,
+		the_mark_of_a_copy_is_kept, the_line_of_a_replica_set_is_kept,
 		a_file_with_failbacks_loads, a_file_with_terms_loads,
 		tiebreaks_and_their_winners_outlast_a_restart, a_golden_file_says_who_owns_what,
 		a_replica_speaks_for_its_primary, what_is_written_reads_as_the_same,

@@ -185,7 +185,7 @@ START_TEST(the_directive_must_be_on_at_both_nodes)
 	for (int here = 0; here < 2; here++) {
 		struct shard s = shard_new(0);
 		s.h->c->config.quick_election = here;
-		s.h->c->nodes[s.b].quick_election = !here;
+		s.h->c->nodes[s.b].kind = here ? PEER_PLAIN : PEER_QUICK;
 		notify(&s, crash);
 		ck_assert_int_eq(ended(&s), QUICK_SWITCHED_OFF);
 		ck_assert(!asks(&s));
@@ -252,7 +252,7 @@ END_TEST
 START_TEST(no_votes_are_asked_without_links_to_a_quorum)
 {
 	struct shard s = shard_new(0);
-	s.h->c->nodes[s.d].quick_election = false;
+	s.h->c->nodes[s.d].kind = PEER_STOCK;
 	node_fixture_step(s.h, &(struct cluster_event){.kind = CLUSTER_LINK_DOWN,
 						       .link = s.h->c->nodes[s.d].in});
 	notify(&s, crash);
@@ -483,7 +483,7 @@ shard_among_redis(char sibling)
 {
 	struct shard s = shard_new(sibling);
 	for (uint32_t i = s.c; i <= s.d; i++)
-		s.h->c->nodes[i].quick_election = s.h->c->nodes[i].two_phases = false;
+		s.h->c->nodes[i].kind = PEER_STOCK;
 	return s;
 }
 
@@ -619,7 +619,7 @@ START_TEST(a_late_vote_is_given_once_and_never_below_one_for_the_same_shard)
 	ck_assert(grants(h, r, 205 + BALLOT_LATE_EPOCHS + 1));
 	ck_assert(!grants(h, u, 205));
 	ck_assert(!grants(h, u, 209));
-	h->c->nodes[u].two_phases = false;
+	h->c->nodes[u].kind = PEER_STOCK;
 	ck_assert(!grants(h, u, 300));
 	ck_assert(grants(h, t, 300));
 	node_fixture_free(h);

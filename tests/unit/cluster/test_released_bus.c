@@ -1,10 +1,11 @@
-/* tests/unit/cluster/test_released_bus.c - frames of release 0.4.0 keep their numbers, their bytes
+/* tests/unit/cluster/test_released_bus.c - frames of release 0.5.0 keep their numbers, their bytes
  * and their meaning. tests/golden/record_bus.py has recorded them, with the settings below. */
 #include "tests/unit/runner.h"
 
 #include <stdio.h>
 
 #include "cluster/sync/roster.h"
+#include "proto/bus/admission.h"
 #include "proto/bus/codec.h"
 #include "tests/unit/cluster/node_fixture_quick.h"
 
@@ -71,7 +72,7 @@ START_TEST(every_frame_is_written_again_byte_by_byte)
 		ck_assert_int_eq(bus_decode(r->frames[i], r->gossip, &msg), BUS_OK);
 		struct module_msg body;
 		uint8_t payload[MODULE_PAYLOAD_MAX];
-		if (msg.head.type == BUS_MODULE) {
+		if (msg.head.type == BUS_MODULE && !bus_is_knock_sender(&msg.head.sender)) {
 			ck_assert_int_eq(module_decode(&msg.module, &body), MODULE_OK);
 			msg.module = module_encode(&body, payload);
 		}
@@ -108,6 +109,8 @@ START_TEST(every_message_keeps_its_number_and_length)
 		[17] = {MODULE_LEASE, 8},
 		[18] = {MODULE_ARBITER_REQUEST, ARBITER_REQUEST_LEN},
 		[19] = {MODULE_ARBITER_ANSWER, ARBITER_ANSWER_LEN},
+		[20] = {MODULE_CHALLENGE, 112},
+		[21] = {MODULE_PROOF, ANY_LEN},
 	};
 	for (unsigned number = 1; number < sizeof(by_number) / sizeof(by_number[0]); number++) {
 		const struct bus_module *module = &recorded(by_number[number].type)->module;
@@ -119,13 +122,27 @@ START_TEST(every_message_keeps_its_number_and_length)
 }
 END_TEST
 
+START_TEST(the_start_of_a_link_keeps_its_layout)
+{
+	struct bus_challenge challenge;
+	struct bus_proof proof;
+	ck_assert(bus_is_knock_sender(&recorded(MODULE_CHALLENGE)->head.sender));
+	ck_assert(bus_challenge_decode(recorded(MODULE_CHALLENGE)->module.payload, &challenge));
+	ck_assert(!challenge.is_signed && !bus_knocker_signs(&recorded(MODULE_PROOF)->head.sender));
+	ck_assert(bus_proof_decode(recorded(MODULE_PROOF)->module.payload, &proof));
+	ck_assert_uint_eq(proof.login_count, 1);
+	ck_assert(span_equal(proof.logins[0].secret, SPAN("one-password")));
+}
+END_TEST
+
 START_TEST(every_flag_keeps_its_bit)
 {
-	static const unsigned by_bit[16] = {
-		[4] = BUS_QUICK_ELECTION, [5] = BUS_LOADING,       [6] = BUS_SYNC_REPLICATION,
-		[7] = BUS_DATA_TOO_OLD,   [9] = BUS_NO_OPEN_SLOTS, [10] = BUS_CLAIMING,
-		[11] = BUS_FAILBACK,      [12] = BUS_REVOCABLE,    [13] = BUS_TERMS,
-		[14] = BUS_TWO_PHASES,    [15] = BUS_STANDS};
+	static const unsigned by_bit[16] = {[4] = BUS_QUICK_ELECTION,   [5] = BUS_LOADING,
+					    [6] = BUS_SYNC_REPLICATION, [7] = BUS_DATA_TOO_OLD,
+					    [8] = BUS_REPLICA_SET,      [9] = BUS_NO_OPEN_SLOTS,
+					    [10] = BUS_CLAIMING,        [11] = BUS_FAILBACK,
+					    [12] = BUS_REVOCABLE,       [13] = 0x2000,
+					    [14] = BUS_TWO_PHASES,      [15] = BUS_STANDS};
 	unsigned seen = 0;
 	for (unsigned i = 0; i < recording()->count; i++)
 		seen |= recording()->messages[i].head.message_flags;
@@ -136,10 +153,11 @@ END_TEST
 
 START_TEST(heads_and_heartbeats_have_the_term_history_priority_and_zone)
 {
-	const struct bus_head *head = &recorded(MODULE_BEAT)->head;
+	const struct bus_head *head = &recorded(MODULE_SUSPECT)->head;
 	unsigned zones = 0;
-	ck_assert_uint_eq(head->priority, PRIORITY);
-	ck_assert_uint_ne(head->history, 0);
+	ck_assert_int_eq(head->priority, PRIORITY);
+	ck_assert(!head->is_unlisted);
+	ck_assert_uint_ne(head->generation, 0);
 	ck_assert_uint_eq(recorded(MODULE_ASK)->head.term,
 			  load_be64(recorded(MODULE_ASK)->module.payload.at + 8));
 	for (unsigned i = 0; i < recording()->count; i++) {
@@ -288,7 +306,8 @@ int
 main(void)
 {
 	return RUN_CASES("released_bus", every_frame_is_written_again_byte_by_byte,
-			 every_message_keeps_its_number_and_length, every_flag_keeps_its_bit,
+			 every_message_keeps_its_number_and_length,
+			 the_start_of_a_link_keeps_its_layout, every_flag_keeps_its_bit,
 			 heads_and_heartbeats_have_the_term_history_priority_and_zone,
 			 a_notice_keeps_its_bytes_and_its_signature,
 			 ports_tokens_and_the_end_of_files_are_learned,

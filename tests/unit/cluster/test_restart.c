@@ -72,7 +72,7 @@ END_TEST
 
 START_TEST(a_restarted_replica_is_ahead_by_its_position)
 {
-	const uint64_t a = POSITION_NO_TERM | 1, b = POSITION_NO_TERM | 2;
+	const uint64_t a = POSITION_NO_GENERATION | 1, b = POSITION_NO_GENERATION | 2;
 	const uint64_t led = 7 << POSITION_RESTART_BITS;
 	const struct {
 		struct position ours, its;
@@ -90,7 +90,7 @@ START_TEST(a_restarted_replica_is_ahead_by_its_position)
 		s.h->c->nodes[0].config_epoch = 7;
 		s.h->c->position.loaded = cases[i].ours;
 		s.h->facts.lacks_offset = cases[i].lacks_offset;
-		s.h->c->nodes[s.r].history = cases[i].its.history;
+		s.h->c->nodes[s.r].generation = cases[i].its.generation;
 		hear(&s, s.r, cases[i].its.offset, BUS_DATA_TOO_OLD);
 		ck_assert_int_eq(after(&s, BALLOT_RESTART_MS),
 				 cases[i].yields ? RESTART_YIELDING : RESTART_DECIDED);
@@ -99,17 +99,18 @@ START_TEST(a_restarted_replica_is_ahead_by_its_position)
 }
 END_TEST
 
-START_TEST(the_term_of_a_rival_is_not_ahead)
+START_TEST(the_generation_of_a_rival_is_not_ahead)
 {
-	for (uint64_t term = 2; term <= 6; term++) {
+	for (uint64_t generation = 2; generation <= 6; generation++) {
 		struct shard s = restarted();
 		s.h->c->position.loaded = (struct position){1, 100};
-		s.h->c->position.term_before = 3;
-		s.h->c->position.term_after = 5;
-		s.h->c->nodes[s.r].history = term;
-		hear(&s, s.r, term == 4 ? 500 : 50, BUS_DATA_TOO_OLD);
-		ck_assert_int_eq(after(&s, BALLOT_RESTART_MS),
-				 term == 2 || term == 4 ? RESTART_DECIDED : RESTART_YIELDING);
+		s.h->c->position.generation_before = 3;
+		s.h->c->position.generation_after = 5;
+		s.h->c->nodes[s.r].generation = generation;
+		hear(&s, s.r, generation == 4 ? 500 : 50, BUS_DATA_TOO_OLD);
+		ck_assert_int_eq(after(&s, BALLOT_RESTART_MS), generation == 2 || generation == 4
+								       ? RESTART_DECIDED
+								       : RESTART_YIELDING);
 		node_fixture_free(s.h);
 	}
 }
@@ -118,14 +119,14 @@ END_TEST
 START_TEST(data_that_was_given_up_is_ahead_only_of_an_empty_primary)
 {
 	const struct {
-		uint64_t our_offset, its_term;
+		uint64_t our_offset, its_generation;
 		bool yields;
 	} cases[] = {{100, 5, false}, {100, 6, true}, {0, 5, true}};
 	for (unsigned i = 0; i < sizeof(cases) / sizeof(cases[0]); i++) {
 		struct shard s = restarted();
 		s.h->c->position.loaded = (struct position){5, cases[i].our_offset};
-		s.h->c->position.term_resumed = 6;
-		s.h->c->nodes[s.r].history = cases[i].its_term;
+		s.h->c->position.generation_resumed = 6;
+		s.h->c->nodes[s.r].generation = cases[i].its_generation;
 		hear(&s, s.r, 500, BUS_DATA_TOO_OLD);
 		ck_assert_int_eq(after(&s, BALLOT_RESTART_MS),
 				 cases[i].yields ? RESTART_YIELDING : RESTART_DECIDED);
@@ -134,20 +135,20 @@ START_TEST(data_that_was_given_up_is_ahead_only_of_an_empty_primary)
 }
 END_TEST
 
-START_TEST(each_restart_and_each_epoch_has_a_later_term)
+START_TEST(each_restart_and_each_epoch_has_a_later_generation)
 {
 	struct shard s = restarted();
 	struct cluster *c = s.h->c;
-	uint64_t first = position_stamp(c).term;
+	uint64_t first = position_stamp(c).generation;
 	ck_assert(position_note_restart(c));
-	ck_assert_uint_gt(position_stamp(c).term, first);
+	ck_assert_uint_gt(position_stamp(c).generation, first);
 	c->position.count = POSITION_RESTARTS_MAX;
-	uint64_t last = position_stamp(c).term;
+	uint64_t last = position_stamp(c).generation;
 	c->position.count = 0;
 	c->nodes[0].config_epoch++;
-	ck_assert_uint_gt(position_stamp(c).term, last);
+	ck_assert_uint_gt(position_stamp(c).generation, last);
 	c->nodes[0].config_epoch = UINT64_C(1) << 62;
-	ck_assert_uint_eq(position_stamp(c).term, 0);
+	ck_assert_uint_eq(position_stamp(c).generation, 0);
 	node_fixture_free(s.h);
 }
 END_TEST
@@ -441,14 +442,14 @@ START_TEST(an_offset_of_another_shard_is_no_reason_to_yield)
 }
 END_TEST
 
-START_TEST(a_replica_of_an_earlier_term_is_told_only_if_no_other_is_ahead)
+START_TEST(a_replica_of_an_earlier_generation_is_told_only_if_no_other_is_ahead)
 {
 	for (uint64_t other = 0; other <= 200; other += 200) {
 		struct shard s = restarted();
 		uint32_t old = node_fixture_replica(s.h, 'o', 0);
 		s.h->c->position.loaded.offset = 0;
-		s.h->c->nodes[old].history = 4;
-		s.h->c->nodes[s.r].history = 5;
+		s.h->c->nodes[old].generation = 4;
+		s.h->c->nodes[s.r].generation = 5;
 		hear(&s, s.r, other, BUS_DATA_TOO_OLD);
 		hear(&s, old, 500, BUS_DATA_TOO_OLD);
 		ck_assert_int_eq(after(&s, BALLOT_RESTART_MS), RESTART_YIELDING);
@@ -466,10 +467,10 @@ START_TEST(old_data_gets_no_lease_beside_a_better_replica_without_two_phases)
 		struct shard s = restarted();
 		uint32_t old = node_fixture_replica(s.h, 'o', 0);
 		s.h->c->position.loaded.offset = 0;
-		s.h->c->nodes[old].history = s.h->c->nodes[s.r].history = 5;
+		s.h->c->nodes[old].generation = s.h->c->nodes[s.r].generation = 5;
 		hear(&s, s.r, 500, 0);
 		hear(&s, old, 200, BUS_DATA_TOO_OLD);
-		s.h->c->nodes[s.r].two_phases = two_phases;
+		s.h->c->nodes[s.r].kind = two_phases ? PEER_QUICK : PEER_PLAIN;
 		s.h->c->facts = &s.h->facts;
 		ck_assert(restart_excludes(s.h->c, old) == !two_phases);
 		node_fixture_free(s.h);
@@ -477,14 +478,14 @@ START_TEST(old_data_gets_no_lease_beside_a_better_replica_without_two_phases)
 }
 END_TEST
 
-START_TEST(a_skipped_term_counts_only_if_an_election_began_it)
+START_TEST(a_skipped_generation_counts_only_if_an_election_began_it)
 {
 	const uint64_t epoch = UINT64_C(1) << POSITION_RESTART_BITS;
 	for (unsigned was_elected = 0; was_elected < 2; was_elected++) {
 		struct shard s = restarted();
-		s.h->c->position.loaded.history = s.h->c->position.term_before = epoch + 1;
-		s.h->c->position.term_after = 3 * epoch + 1;
-		s.h->c->nodes[s.r].history = was_elected ? 2 * epoch + 1 : epoch + 2;
+		s.h->c->position.loaded.generation = s.h->c->position.generation_before = epoch + 1;
+		s.h->c->position.generation_after = 3 * epoch + 1;
+		s.h->c->nodes[s.r].generation = was_elected ? 2 * epoch + 1 : epoch + 2;
 		hear(&s, s.r, 500, BUS_DATA_TOO_OLD);
 		ck_assert_int_eq(after(&s, BALLOT_RESTART_MS),
 				 was_elected ? RESTART_YIELDING : RESTART_DECIDED);
@@ -613,7 +614,7 @@ START_TEST(a_worse_replica_gets_no_lease_while_restarted_voters_refuse)
 	struct shard s = restarted();
 	uint32_t worse = node_fixture_replica(s.h, 'o', 0);
 	s.h->c->position.loaded.offset = 0;
-	s.h->c->nodes[worse].history = s.h->c->nodes[s.r].history = 5;
+	s.h->c->nodes[worse].generation = s.h->c->nodes[s.r].generation = 5;
 	hear(&s, s.r, 500, BUS_DATA_TOO_OLD | BUS_TWO_PHASES);
 	hear(&s, worse, 200, BUS_DATA_TOO_OLD | BUS_TWO_PHASES);
 	ck_assert_int_eq(after(&s, BALLOT_RESTART_MS), RESTART_YIELDING);
@@ -636,7 +637,7 @@ START_TEST(a_better_sibling_that_has_asked_gets_time_to_save_its_win)
 	uint32_t primary = node_fixture_primary(h, 'b', 0, SLOT_COUNT - 1);
 	node_fixture_replica(h, 'm', primary);
 	struct node *better = &h->c->nodes[node_fixture_replica(h, 'r', primary)];
-	better->two_phases = true;
+	better->kind = PEER_QUICK;
 	better->offset = h->facts.offset + 1;
 	h->c->facts = &h->facts;
 	h->c->election.cause = FAILOVER_RESTART_HANDOVER;
@@ -700,7 +701,7 @@ START_TEST(a_stop_is_noted_only_after_service_and_for_one_start)
 	ck_assert(last_run_note_stop(c, &s.h->facts));
 	restart_begin(c);
 	ck_assert_uint_eq(c->last_run.found.stop_offset, 100);
-	ck_assert_uint_eq(c->last_run.own.stop_term, 0);
+	ck_assert_uint_eq(c->last_run.own.stop_generation, 0);
 	node_fixture_free(s.h);
 }
 END_TEST
@@ -708,39 +709,40 @@ END_TEST
 int
 main(void)
 {
-	return RUN_CASES(
-		"restart", a_primary_with_all_writes_decides_at_the_first_header,
-		a_stop_is_noted_only_after_service_and_for_one_start,
-		a_replica_that_would_not_stand_is_not_waited_for,
-		the_wait_for_a_second_attempt_counts_from_the_last_collision,
-		a_replaced_primary_loses_a_tie_for_its_last_slot,
-		an_unannounced_import_is_left_to_the_successor_for_two_elections,
-		a_replica_that_may_have_asked_before_the_start_gets_time_for_its_retry,
-		a_primary_with_damaged_files_does_not_clear_its_fail,
-		a_restarted_replica_is_ahead_by_its_position,
-		data_that_was_given_up_is_ahead_only_of_an_empty_primary,
-		each_restart_and_each_epoch_has_a_later_term, no_lease_outlasts_the_yield,
-		the_term_of_a_rival_is_not_ahead, the_fail_message_is_repeated_until_a_replica_asks,
-		old_data_stands_only_if_it_is_ahead_of_a_yielding_primary,
-		a_primary_without_slots_yields_and_follows_the_winner,
-		a_winner_with_slots_is_followed_before_it_connects,
-		a_primary_without_slots_starts_afresh_only_with_the_best_copy,
-		members_that_have_lost_an_open_import_do_not_start_afresh,
-		a_skipped_term_counts_only_if_an_election_began_it,
-		old_data_gets_no_lease_beside_a_better_replica_without_two_phases,
-		an_offset_of_another_shard_is_no_reason_to_yield,
-		a_replica_of_an_earlier_term_is_told_only_if_no_other_is_ahead,
-		a_primary_that_lacks_writes_fails_itself_and_votes,
-		a_primary_whose_vote_is_needed_waits_for_its_replica_to_connect,
-		a_primary_that_loses_the_quorum_yields_again,
-		a_primary_that_lacks_keys_begins_no_reshard, without_the_directive_a_primary_stays,
-		a_contested_primary_leaves_time_for_the_collision,
-		an_update_counts_after_a_former_primary_has_named_our_successor,
-		a_loading_primary_is_silent_and_then_waits_like_a_new_one,
-		a_load_is_silent_only_beside_a_replica_that_could_stand,
-		a_silent_load_suspects_nobody,
-		a_worse_replica_gets_no_lease_while_restarted_voters_refuse,
-		a_better_sibling_that_has_asked_gets_time_to_save_its_win,
-		a_primary_that_has_just_lost_its_slots_votes_in_a_handover,
-		a_replica_that_connects_again_is_told_of_the_handover_again);
+	return RUN_CASES("restart", a_primary_with_all_writes_decides_at_the_first_header,
+			 a_stop_is_noted_only_after_service_and_for_one_start,
+			 a_replica_that_would_not_stand_is_not_waited_for,
+			 the_wait_for_a_second_attempt_counts_from_the_last_collision,
+			 a_replaced_primary_loses_a_tie_for_its_last_slot,
+			 an_unannounced_import_is_left_to_the_successor_for_two_elections,
+			 a_replica_that_may_have_asked_before_the_start_gets_time_for_its_retry,
+			 a_primary_with_damaged_files_does_not_clear_its_fail,
+			 a_restarted_replica_is_ahead_by_its_position,
+			 data_that_was_given_up_is_ahead_only_of_an_empty_primary,
+			 each_restart_and_each_epoch_has_a_later_generation,
+			 no_lease_outlasts_the_yield, the_generation_of_a_rival_is_not_ahead,
+			 the_fail_message_is_repeated_until_a_replica_asks,
+			 old_data_stands_only_if_it_is_ahead_of_a_yielding_primary,
+			 a_primary_without_slots_yields_and_follows_the_winner,
+			 a_winner_with_slots_is_followed_before_it_connects,
+			 a_primary_without_slots_starts_afresh_only_with_the_best_copy,
+			 members_that_have_lost_an_open_import_do_not_start_afresh,
+			 a_skipped_generation_counts_only_if_an_election_began_it,
+			 old_data_gets_no_lease_beside_a_better_replica_without_two_phases,
+			 an_offset_of_another_shard_is_no_reason_to_yield,
+			 a_replica_of_an_earlier_generation_is_told_only_if_no_other_is_ahead,
+			 a_primary_that_lacks_writes_fails_itself_and_votes,
+			 a_primary_whose_vote_is_needed_waits_for_its_replica_to_connect,
+			 a_primary_that_loses_the_quorum_yields_again,
+			 a_primary_that_lacks_keys_begins_no_reshard,
+			 without_the_directive_a_primary_stays,
+			 a_contested_primary_leaves_time_for_the_collision,
+			 an_update_counts_after_a_former_primary_has_named_our_successor,
+			 a_loading_primary_is_silent_and_then_waits_like_a_new_one,
+			 a_load_is_silent_only_beside_a_replica_that_could_stand,
+			 a_silent_load_suspects_nobody,
+			 a_worse_replica_gets_no_lease_while_restarted_voters_refuse,
+			 a_better_sibling_that_has_asked_gets_time_to_save_its_win,
+			 a_primary_that_has_just_lost_its_slots_votes_in_a_handover,
+			 a_replica_that_connects_again_is_told_of_the_handover_again);
 }

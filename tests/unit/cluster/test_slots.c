@@ -2,6 +2,7 @@
  * (RULES.md "Slot claims" to "Following the claimant"). */
 #include "tests/unit/runner.h"
 
+#include "cluster/detection/failure.h"
 #include "cluster/membership/link.h"
 #include "cluster/membership/role.h"
 #include "cluster/slots/slots.h"
@@ -623,7 +624,7 @@ START_TEST(the_next_move_of_a_slot_ends_an_import_that_its_source_has_reopened)
 }
 END_TEST
 
-START_TEST(our_replica_is_told_of_a_departed_slot_whatever_the_epochs)
+START_TEST(any_replica_is_told_of_a_departed_slot_whatever_the_epochs)
 {
 	for (int is_ours = 0; is_ours <= 1; is_ours++) {
 		struct land l = land_new();
@@ -631,7 +632,7 @@ START_TEST(our_replica_is_told_of_a_departed_slot_whatever_the_epochs)
 		node_fixture_settle(l.h);
 		slot_bitmap_set(&node_fixture_frame(l.h, BUS_PING, r)->slots, 15, true);
 		node_fixture_deliver(l.h, r);
-		ck_assert_uint_eq(node_fixture_sent_count(l.h, BUS_UPDATE), is_ours);
+		ck_assert_uint_eq(node_fixture_sent_count(l.h, BUS_UPDATE), 1);
 		node_fixture_free(l.h);
 	}
 }
@@ -653,29 +654,64 @@ START_TEST(a_restarted_primary_does_not_correct_its_replica_from_nodes_conf)
 }
 END_TEST
 
-START_TEST(a_replica_believes_its_primary_about_a_slot_that_it_has_stopped_claiming)
+enum source { OUR_PRIMARY, OWNER_HEARD, OWNER_SUSPECTED, OWNER_UNHEARD, OWNER_SILENT, SOURCES };
+enum sequel { NOTHING, OWNER_CLAIMS, OWNER_DENIES };
+
+/* Our primary has stopped claiming slot 5, and still claims 6. An UPDATE gives both to a node whose
+ * epoch we know. Returns how many of them we give up. */
+static unsigned
+slots_given_up(enum source source, char owner_name, enum sequel then)
 {
-	for (int from_primary = 0; from_primary <= 1; from_primary++) {
-		struct land l = {.h = node_fixture_new()};
-		uint32_t primary = node_fixture_primary(l.h, 'p', 0, 9);
-		node_fixture_replica(l.h, 'm', primary);
-		l.b = node_fixture_primary(l.h, 'b', 10, 19);
-		l.c = node_fixture_primary(l.h, 'c', 20, 29);
-		node_fixture_settle(l.h);
-		slot_bitmap_set(&node_fixture_frame(l.h, BUS_PING, primary)->slots, 5, false);
-		node_fixture_deliver(l.h, primary);
-		uint32_t sender = from_primary ? primary : l.c;
-		node_fixture_frame(l.h, BUS_UPDATE, sender);
-		struct bus_update *update = &l.h->msg.update;
-		update->id = node_fixture_id('b');
-		update->config_epoch = 'b';
-		slot_bitmap_set(&update->slots, 5, true);
-		slot_bitmap_set(&update->slots, 6, true);
-		node_fixture_deliver(l.h, sender);
-		ck_assert_uint_eq(l.h->c->owner[5], from_primary ? l.b : primary);
-		ck_assert_uint_eq(l.h->c->owner[6], primary);
-		node_fixture_free(l.h);
+	struct node_fixture *h = node_fixture_new();
+	uint32_t primary = node_fixture_primary(h, 'p', 0, 9);
+	node_fixture_replica(h, 'm', primary);
+	uint32_t owner = node_fixture_primary(h, owner_name, 10, 19);
+	uint32_t sender = node_fixture_primary(h, 'c', 20, 29);
+	node_fixture_settle(h);
+	slot_bitmap_set(&node_fixture_frame(h, BUS_PING, primary)->slots, 5, false);
+	node_fixture_deliver(h, primary);
+	struct node *n = &h->c->nodes[owner];
+	n->is_unheard = source == OWNER_UNHEARD;
+	if (source == OWNER_SUSPECTED || source == OWNER_SILENT)
+		failure_set_flags(h->c, owner, NODE_PFAIL);
+	n->data_received_ms =
+		h->c->now_ms - (source == OWNER_SILENT ? h->c->config.node_timeout_ms : 0);
+	sender = source == OUR_PRIMARY ? primary : sender;
+	node_fixture_frame(h, BUS_UPDATE, sender);
+	h->msg.update.id = node_fixture_id(owner_name);
+	h->msg.update.config_epoch = (uint64_t)owner_name;
+	slot_bitmap_set(&h->msg.update.slots, 5, true);
+	slot_bitmap_set(&h->msg.update.slots, 6, true);
+	node_fixture_deliver(h, sender);
+	if (then != NOTHING) {
+		struct bus_head *head = node_fixture_frame(h, BUS_PING, owner);
+		slot_bitmap_set(&head->slots, 5, then == OWNER_CLAIMS);
+		slot_bitmap_set(&head->slots, 6, then == OWNER_CLAIMS);
+		node_fixture_deliver(h, owner);
 	}
+	unsigned count = (h->c->owner[5] == owner) + (h->c->owner[6] == owner);
+	ck_assert(h->c->owner[5] == owner || h->c->owner[6] == primary);
+	ck_assert_uint_eq(h->c->owner[7], primary);
+	node_fixture_free(h);
+	return count;
+}
+
+START_TEST(a_replica_believes_a_third_member_only_about_an_owner_that_it_does_not_hear)
+{
+	for (enum source source = 0; source < SOURCES; source++) {
+		bool believes = source != OWNER_HEARD && source != OWNER_SUSPECTED;
+		ck_assert_uint_eq(slots_given_up(source, 'b', NOTHING), believes ? 1 : 0);
+		ck_assert_uint_eq(slots_given_up(source, 'x', NOTHING), believes ? 2 : 0);
+	}
+}
+END_TEST
+
+/* Our primary has itself given up slot 5, so that one does not return. */
+START_TEST(it_takes_a_slot_back_if_that_owner_is_then_heard_without_it)
+{
+	ck_assert_uint_eq(slots_given_up(OWNER_SILENT, 'x', OWNER_CLAIMS), 2);
+	ck_assert_uint_eq(slots_given_up(OWNER_SILENT, 'x', OWNER_DENIES), 1);
+	ck_assert_uint_eq(slots_given_up(OUR_PRIMARY, 'x', OWNER_DENIES), 2);
 }
 END_TEST
 
@@ -707,7 +743,8 @@ main(void)
 		an_import_that_its_source_has_reopened_ends_when_that_lets_go,
 		the_next_move_of_a_slot_ends_an_import_that_its_source_has_reopened,
 		a_slow_save_refuses_setslot_only_if_the_replica_does_not_answer,
-		our_replica_is_told_of_a_departed_slot_whatever_the_epochs,
+		any_replica_is_told_of_a_departed_slot_whatever_the_epochs,
 		a_restarted_primary_does_not_correct_its_replica_from_nodes_conf,
-		a_replica_believes_its_primary_about_a_slot_that_it_has_stopped_claiming);
+		a_replica_believes_a_third_member_only_about_an_owner_that_it_does_not_hear,
+		it_takes_a_slot_back_if_that_owner_is_then_heard_without_it);
 }

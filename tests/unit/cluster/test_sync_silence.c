@@ -8,7 +8,7 @@
 #define D       48
 #define SILENCE (D * 2 / 3)
 #define PROBE   (D / 3)
-#define TERM    5
+#define SERIES  5
 
 static enum detector_refusal
 say(uint32_t from, enum module_type type, struct beat beat)
@@ -21,7 +21,7 @@ be_watching(void)
 {
 	be_replica();
 	node_fixture_make_quick(h);
-	say(primary, MODULE_BEAT, (struct beat){TERM, 1, D});
+	say(primary, MODULE_BEAT, (struct beat){SERIES, 1, D});
 }
 
 /* Our only other member is the primary, and r is a spare. */
@@ -65,7 +65,7 @@ START_TEST(a_primary_sends_beats_although_no_voter_could_confirm)
 {
 	be_primary();
 	node_fixture_make_quick(h);
-	h->c->nodes[voters[0]].quick_election = false;
+	h->c->nodes[voters[0]].kind = PEER_STOCK;
 	h->c->config.shard_timeout_ms = D;
 	node_fixture_tick(h, 1);
 	ck_assert_ptr_nonnull(node_fixture_told(h, sibling, MODULE_BEAT));
@@ -82,7 +82,7 @@ START_TEST(the_other_member_alone_confirms_a_silence)
 	ck_assert_int_eq(say(sibling, MODULE_CONFIRM, question), DETECTOR_TAKEN);
 	ck_assert(stands());
 
-	say(primary, MODULE_BEAT, (struct beat){TERM, 2, D});
+	say(primary, MODULE_BEAT, (struct beat){SERIES, 2, D});
 	ck_assert_int_eq(say(sibling, MODULE_CONFIRM, question), DETECTOR_STALE);
 	ck_assert(!stands());
 }
@@ -140,7 +140,7 @@ START_TEST(a_beat_after_the_end_of_the_stream_arms_a_whole_member)
 		(i == NEEDS_VOTERS ? be_pair : be_watching)();
 		h->facts.primary_link_up = false;
 		report->whole = i != HAS_LOST_DATA;
-		say(primary, MODULE_BEAT, (struct beat){TERM, 2, D});
+		say(primary, MODULE_BEAT, (struct beat){SERIES, 2, D});
 		node_fixture_tick(h, SILENCE);
 		ck_assert((node_fixture_told(h, voters[0], MODULE_SUSPECT) != NULL) ==
 			  (i == MEMBER));
@@ -213,7 +213,7 @@ static void
 be_asked(uint64_t age_ms)
 {
 	uint8_t payload[DETECTOR_BEAT_LEN + sizeof(uint64_t)];
-	store_be64(payload, TERM);
+	store_be64(payload, SERIES);
 	store_be64(payload + 8, 1);
 	store_be64(payload + 16, D);
 	store_be64(payload + 24, age_ms);

@@ -21,7 +21,7 @@ static struct bus_head *
 heartbeat(uint32_t from, uint64_t term)
 {
 	struct bus_head *head = node_fixture_frame(h, BUS_PING, from);
-	head->message_flags = BUS_SYNC_REPLICATION | BUS_TERMS;
+	head->message_flags = BUS_SYNC_REPLICATION;
 	head->term = term;
 	h->msg.ping.extensions = BUS_EXT_SHARD_ID;
 	h->msg.ping.shard_id = h->c->nodes[from].shard_id;
@@ -524,7 +524,7 @@ START_TEST(a_deposed_primary_brings_back_no_slot_that_has_left)
 		voters_answer(2);
 		uint32_t owner = h->c->owner[100];
 		h->c->nodes[owner].term = i != ASYNCHRONOUS;
-		h->c->nodes[owner].history = 1;
+		h->c->nodes[owner].kind = PEER_PLAIN;
 		h->c->slot_flags.any_not_claiming = true;
 		slot_bitmap_set(&h->c->slot_flags.not_claiming, 100, i == MOVED_ON);
 		slot_bitmap_set(&h->c->slot_flags.exported, 100, i == MOVED_ON);

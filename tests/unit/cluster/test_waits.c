@@ -1,5 +1,5 @@
 /* tests/unit/cluster/test_waits.c - for whom a restarted primary waits, and for how long (restart.h
- * "No bound", last_run.h "Absent member"). */
+ * "No bound", last_run.h "Absent peer"). */
 #include "tests/unit/runner.h"
 
 #include "cluster/detection/failure.h"
@@ -61,17 +61,17 @@ END_TEST
 
 START_TEST(a_member_that_is_ahead_must_follow_unless_it_is_stock)
 {
-	for (uint64_t history = 0; history <= 5; history += 5) {
+	for (uint64_t generation = 0; generation <= 5; generation += 5) {
 		struct shard s = restarted();
 		view_set_role(s.h->c, s.r, false, NODE_NONE);
-		s.h->c->position.loaded.history = 5;
-		s.h->c->nodes[s.r].history = history;
+		s.h->c->position.loaded.generation = 5;
+		s.h->c->nodes[s.r].generation = generation;
 		after(&s, 0);
 		hear(&s, s.r, 101, 0);
 		ck_assert_int_eq(after(&s, 14000), RESTART_LISTENING);
 		pong(&s, s.r, 101);
 		ck_assert_int_eq(after(&s, 1000),
-				 history == 0 ? RESTART_DECIDED : RESTART_LISTENING);
+				 generation == 0 ? RESTART_DECIDED : RESTART_LISTENING);
 		node_fixture_free(s.h);
 	}
 }
@@ -110,7 +110,7 @@ END_TEST
 START_TEST(a_primary_yields_until_its_replica_is_forgotten)
 {
 	struct shard s = restarted();
-	s.h->c->position.loaded.history = s.h->c->nodes[s.r].history = 5;
+	s.h->c->position.loaded.generation = s.h->c->nodes[s.r].generation = 5;
 	for (uint64_t ms = 0; ms < HOUR_MS; ms += 5000) {
 		pong(&s, s.r, 101);
 		ck_assert_int_eq(after(&s, 5000), RESTART_YIELDING);
@@ -174,8 +174,8 @@ START_TEST(an_absent_member_is_not_waited_for_if_a_copy_reaches_its_note)
 		{{5, 100}, {5, 100}, {5, 0}, RESTART_DECIDED},
 		{{5, 101}, {5, 100}, {5, 0}, RESTART_LISTENING},
 		{{5, 101}, {6, 100}, {5, 0}, RESTART_DECIDED},
-		{{5, 100}, {POSITION_NO_TERM, 200}, {5, 0}, RESTART_LISTENING},
-		{{0, 0}, {POSITION_NO_TERM, 0}, {5, 0}, RESTART_DECIDED},
+		{{5, 100}, {POSITION_NO_GENERATION, 200}, {5, 0}, RESTART_LISTENING},
+		{{0, 0}, {POSITION_NO_GENERATION, 0}, {5, 0}, RESTART_DECIDED},
 		{{5, 150}, {5, 100}, {5, 150}, RESTART_YIELDING},
 		{{5, 151}, {5, 100}, {5, 150}, RESTART_LISTENING},
 	};
@@ -186,7 +186,7 @@ START_TEST(an_absent_member_is_not_waited_for_if_a_copy_reaches_its_note)
 		c->nodes[s.r].is_absent = true;
 		c->nodes[s.r].absent_at = cases[i].note;
 		c->position.loaded = cases[i].loaded;
-		c->nodes[sibling].history = cases[i].sibling.history;
+		c->nodes[sibling].generation = cases[i].sibling.generation;
 		hear(&s, sibling, cases[i].sibling.offset, BUS_DATA_TOO_OLD);
 		ck_assert_int_eq(after(&s, 0), RESTART_LISTENING);
 		ck_assert_int_eq(after(&s, HEALTH_WRITABLE_MS), cases[i].state);
@@ -216,7 +216,7 @@ START_TEST(a_failed_member_is_noted_at_the_last_change_until_it_replicates)
 	facts->offset = 300;
 	facts->changes++;
 	node_fixture_tick(s.h, 100);
-	ck_assert(r->is_absent && r->absent_at.history == facts->stamp.term);
+	ck_assert(r->is_absent && r->absent_at.generation == facts->stamp.generation);
 	ck_assert_uint_eq(r->absent_at.offset, 200);
 	has_link = true;
 	node_fixture_tick(s.h, 100);

@@ -13,7 +13,7 @@ enum { ME, OURS, SECOND, THIRD, SIBLING, FAR, NODES };
 static struct node_fixture *h;
 static struct {
 	char zone;
-	uint32_t priority;
+	int32_t priority;
 	uint16_t flags;
 	bool is_stock, is_silent;
 } peers[NODES];
@@ -22,7 +22,7 @@ static void
 hear(uint32_t node, enum bus_type type)
 {
 	struct bus_head *head = node_fixture_frame(h, type, node);
-	head->history = peers[node].is_stock ? 0 : POSITION_NO_TERM;
+	head->generation = peers[node].is_stock ? 0 : POSITION_NO_GENERATION;
 	head->priority = peers[node].priority;
 	head->message_flags = BUS_EXT_DATA | peers[node].flags;
 	h->msg.ping.extensions = BUS_EXT_SHARD_ID | (peers[node].zone != 0 ? BUS_EXT_ZONE : 0);
@@ -121,7 +121,7 @@ START_TEST(a_priority_only_breaks_ties)
 		begin("------");
 		h->c->config.priority = 5;
 		h->c->nodes[SIBLING].offset = cases[i].offset;
-		peers[SIBLING].priority = cases[i].priority;
+		peers[SIBLING].priority = (int32_t)cases[i].priority;
 		peers[SIBLING].is_stock = cases[i].is_stock;
 		hear(SIBLING, BUS_PING);
 		h->c->facts = &h->facts;
@@ -160,10 +160,31 @@ START_TEST(failback_needs_a_better_place)
 		     {"a-----", 0, 0, 0}};
 	for (size_t i = 0; i < sizeof(cases) / sizeof(cases[0]); i++) {
 		begin(cases[i].zones);
-		h->c->config.priority = cases[i].ours;
-		peers[OURS].priority = cases[i].theirs;
+		h->c->config.priority = (int32_t)cases[i].ours;
+		peers[OURS].priority = (int32_t)cases[i].theirs;
 		ck_assert_uint_eq(pass(DELAY_MS), 0);
 		ck_assert_uint_eq(pass(500), cases[i].failbacks);
+	}
+}
+END_TEST
+
+START_TEST(only_in_a_replica_set_priority_0_is_replaced_without_cluster_failback)
+{
+	static const struct {
+		bool is_set;
+		int32_t ours, theirs;
+		unsigned failbacks;
+	} cases[] = {{true, 0, PRIORITY_NEVER, 1},
+		     {false, 0, PRIORITY_NEVER, 0},
+		     {true, -90, 0, 0},
+		     {true, PRIORITY_NEVER, PRIORITY_NEVER, 0}};
+	for (size_t i = 0; i < sizeof(cases) / sizeof(cases[0]); i++) {
+		begin("------");
+		h->c->config.failback_ms = 0;
+		h->c->config.is_replica_set = cases[i].is_set;
+		h->c->config.priority = (int32_t)cases[i].ours;
+		peers[OURS].priority = (int32_t)cases[i].theirs;
+		ck_assert_uint_eq(pass(FAILBACK_FROM_NEVER_MS + 600), cases[i].failbacks);
 	}
 }
 END_TEST
@@ -260,6 +281,7 @@ main(void)
 {
 	return RUN_CASES(
 		"zones", risks_are_counted_by_zone, the_zone_goes_only_to_nodes_that_can_take_it,
+		only_in_a_replica_set_priority_0_is_replaced_without_cluster_failback,
 		a_priority_only_breaks_ties, migration_keeps_both_shards_in_two_zones,
 		failback_needs_a_better_place, failback_waits_for_each_obstacle,
 		of_two_announcements_the_worse_is_withdrawn_first, an_announcement_ends_an_old_fail,

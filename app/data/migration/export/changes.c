@@ -56,8 +56,8 @@ changes_release_feed(struct migration_lcore *l)
 	bool unused = x->began_feed && x->replicas_taken == atomic_load(&repl->replicas_taken) &&
 		      atomic_load(&repl->senders) == 0 && !aof_needs_stream(repl->persist);
 	x->began_feed = false;
-	if (!unused || repl->role != REPL_PRIMARY || repl->sync_repl.on ||
-	    repl_writes_paused(l->repl) || server_feed(l->repl->server)->nested > 0)
+	if (!unused || repl->sync_repl.on || !server_allows(l->repl->server, ACTION_APPEND) ||
+	    server_feed(l->repl->server)->nested > 0)
 		return;
 	repl_flush_all(repl);
 	repl_break_history(l->repl);

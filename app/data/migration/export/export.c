@@ -37,12 +37,6 @@ export_close(struct slot_migration *node)
 /* ---- facts ---- */
 
 static bool
-may_append(const struct migration_lcore *l)
-{
-	return !repl_writes_paused(l->repl) && server_pause_level(l->repl->server) == PAUSE_NONE;
-}
-
-static bool
 is_committed(const struct repl *repl, uint64_t offset)
 {
 	return (atomic_load(&repl->fences.needs) & FENCE_COMMITTED) == 0 ||
@@ -82,8 +76,8 @@ gather(struct migration_lcore *l, uint64_t now_us)
 	    f->owner == OWNER_OTHER)
 		f->owner = hold_find_owner(r);
 	r->table_generation = generation;
-	f->is_primary = repl->role == REPL_PRIMARY;
-	f->may_append = may_append(l);
+	f->is_primary = !node_follows(repl->group);
+	f->may_append = server_allows(l->repl->server, ACTION_CHANGE);
 	f->has_password = config->masterauth.len > 0;
 	f->connected = channel_is_ready(&r->main, now_us);
 	f->disconnected =
@@ -107,7 +101,8 @@ gather(struct migration_lcore *l, uint64_t now_us)
 		f->fault = END_SNAPSHOT_FAILED;
 	if (f->fault == END_NONE && r->main.out.failed)
 		f->fault = END_NO_MEMORY;
-	if (f->fault == END_NONE && r->state < EXPORT_GRANTED && aof_has_failed(repl->persist))
+	if (f->fault == END_NONE && r->state < EXPORT_GRANTED &&
+	    group_has(repl->persist->group, STOP_AOF_FAILED))
 		f->fault = END_FILE_FAILED;
 }
 
@@ -177,7 +172,7 @@ export_begin_run(struct migration_lcore *l, struct job *job, enum export_state s
 	r->facts.owner = OWNER_UNCLEAR;
 	partner_begin(&r->partner, l, &job->target, NULL);
 	r->facts.is_final = grant_is_final(r);
-	ranges_mark(job->ranges, &r->slots, true);
+	ranges_mark(job->ranges, &r->slots);
 	channel_init(&r->main, l, client);
 	l->sides |= SIDE_EXPORT;
 	job->started_ms = server_unix_ms(server);
@@ -328,8 +323,7 @@ send_and_clean(struct migration_lcore *l)
 		bool busy = channel_send(&r->main, &r->main.out);
 		return changes_turn(r) || busy;
 	}
-	if (r->trimmed || l->repl->node->role != REPL_PRIMARY || !may_append(l) ||
-	    l->repl->disk_is_behind)
+	if (r->trimmed || !server_allows(l->repl->server, ACTION_MOVE_KEYS))
 		return false;
 	r->trimmed = trim_step(&r->trim, l->repl->server);
 	return true;

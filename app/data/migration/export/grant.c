@@ -108,7 +108,7 @@ given_is_safe(const struct export_run *r, uint64_t now_us)
 	return own_replicas_have_synced(repl, r->pause_offset, r->counted_from,
 					elapsed(r->given_us, now_us)) &&
 	       !awaits_file(r) && r->facts.all_is_safe && r->facts.is_primary &&
-	       !repl_lead_is_unsure(repl);
+	       stops_allow(group_stops(repl->group), ACTION_LEAD);
 }
 
 /* Returns whether the slots are with a node that the target's shard has replaced, and whose
@@ -249,7 +249,7 @@ grant_answer(struct migration_lcore *l, struct span name, unsigned slot, uint32_
 	const struct export_run *r = run_of(l);
 	const struct peers *peers = &l->node->peers;
 	uint32_t owner = slot_owner(l->node->slots, slot);
-	bool runs = r->job != NULL && span_equal(name, run_name(r));
+	bool runs = r->job != NULL && span_equal(name, job_name(r->job));
 	bool knows = partner_may_answer(l) && asker != PEER_NONE;
 	if (knows && runs && r->state == EXPORT_GRANTED)
 		answer_by_run(r, server_now_us(l->repl->server), w);

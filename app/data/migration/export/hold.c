@@ -50,9 +50,9 @@ announce(struct migration_lcore *l)
 {
 	struct export_run *r = run_of(l);
 	struct moving_slots *moving = &l->repl->node->moving;
-	struct moving_task *task = moving_find(moving, run_name(r));
+	struct moving_task *task = moving_find(moving, job_name(r->job));
 	bool is_new = r->snapshot_us != 0;
-	if (task == NULL && (task = moving_add(moving, run_name(r), false)) == NULL)
+	if (task == NULL && (task = moving_add(moving, job_name(r->job), false)) == NULL)
 		return false;
 	task->source = r->job->source;
 	if (!node_id_is_nobody(&r->job->target))
@@ -72,7 +72,7 @@ static bool
 has_lost_a_write(const struct server_group *group)
 {
 	for (unsigned i = 0; i < group->count; i++)
-		if (server_feed(group->members[i])->failed)
+		if (server_feed(group->servers[i])->failed)
 			return true;
 	return false;
 }
@@ -127,7 +127,7 @@ static bool
 has_gone(const struct migration_lcore *l, unsigned slot)
 {
 	uint32_t word = slot_table_get(l->node->slots, (uint16_t)slot);
-	return l->repl->node->role == REPL_PRIMARY && slot_word_state(word) == SLOT_REMOTE &&
+	return !node_follows(l->repl->node->group) && slot_word_state(word) == SLOT_REMOTE &&
 	       owner_of(run_of(l), slot_word_node(word)) >= OWNER_TARGET;
 }
 
@@ -160,7 +160,7 @@ hold_end(struct migration_lcore *l)
 {
 	struct export_run *r = run_of(l);
 	struct repl *repl = l->repl->node;
-	struct moving_task *task = moving_find(&repl->moving, run_name(r));
+	struct moving_task *task = moving_find(&repl->moving, job_name(r->job));
 	if (r->paused_us == 0)
 		return;
 	held_slots_remove(repl->group, &r->held);
@@ -169,7 +169,7 @@ hold_end(struct migration_lcore *l)
 	if (task == NULL || task->runner != r)
 		return;
 	task->runner = NULL;
-	if (repl->role != REPL_PRIMARY)
+	if (node_follows(repl->group))
 		return;
 	stream_cluster_feed_task(l->repl, task, r->end == END_MOVED ? "completed" : "failed");
 	moving_remove(&repl->moving, task, false);

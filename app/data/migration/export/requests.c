@@ -93,7 +93,7 @@ take_order(struct migration_lcore *l, struct order *o, struct resp_writer *w)
 	if (!ranges_parse_valkey(o->call->argv, o->call->argc, &o->next, &model.ranges, w) ||
 	    !check_slots(l, o, model.ranges, w) || !take_target(l, o, &model.target, w))
 		return false;
-	ranges_mark(model.ranges, &o->ordered, true);
+	ranges_mark(model.ranges, &o->ordered);
 	job_draw_name(model.name, server_prng(l->repl->server));
 	if (add_job(l, &model) != NULL)
 		return true;
@@ -179,7 +179,7 @@ check_no_run(struct migration_lcore *l, struct span name, const struct node_id *
 	struct export_run *r = run_of(l);
 	if (r->job == NULL)
 		return true;
-	bool again = span_equal(name, run_name(r)) ||
+	bool again = span_equal(name, job_name(r->job)) ||
 		     (r->job->protocol == JOB_REDIS && r->state < EXPORT_GRANTED &&
 		      node_id_equal(target, &r->job->target));
 	r->facts.declined |= again;
@@ -247,7 +247,7 @@ take_channel(struct migration_lcore *l, const struct call *call, struct resp_wri
 	} else if (r->job == NULL) {
 		resp_error(w, "ERR No slot migration task in progress");
 	} else if (r->state != EXPORT_AWAITING_CHANNEL || r->facts.has_channel ||
-		   !span_equal(call->argv[3], run_name(r))) {
+		   !span_equal(call->argv[3], job_name(r->job))) {
 		resp_error(w, "ERR Another migration task is already in progress");
 	} else {
 		channel_init(&r->second, l, client_of_session(call->session));

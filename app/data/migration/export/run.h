@@ -71,12 +71,6 @@ run_of(const struct migration_lcore *l)
 	return &l->node->exports->run;
 }
 
-static inline struct span
-run_name(const struct export_run *r)
-{
-	return (struct span){(const uint8_t *)r->job->name, JOB_NAME_LEN};
-}
-
 /* ---- export.c; inside a barrier ---- */
 
 /* Makes a job the run of l, in this state. client is the main channel, or NULL. */

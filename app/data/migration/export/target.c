@@ -26,7 +26,7 @@ establish(struct export_run *r)
 	spool_add_word(out, SPAN("SOURCE"));
 	spool_add_word(out, (struct span){job->source.bytes, NODE_ID_LEN});
 	spool_add_word(out, SPAN("NAME"));
-	spool_add_word(out, run_name(r));
+	spool_add_word(out, job_name(r->job));
 	spool_add_word(out, SPAN("SLOTSRANGE"));
 	for (uint32_t i = 0; i < job->ranges.count; i++) {
 		spool_add_number(out, job->ranges.at[i].first);

@@ -1,5 +1,6 @@
 /* app/data/migration/import/commands.c - the commands that begin and end imports. They run inside a
  * barrier, and their errors are those of the stock servers. */
+#include <stdcountof.h>
 #include <string.h>
 
 #include "app/data/migration/checks.h"
@@ -150,7 +151,7 @@ import_syncslots(struct migration_lcore *l, struct call *call, struct resp_write
 		{"request-pause", "REQUEST-PAUSE"},
 		{"request-failover", "REQUEST-FAILOVER"},
 	};
-	for (size_t i = 0; i < sizeof(words) / sizeof(words[0]); i++) {
+	for (size_t i = 0; i < countof(words); i++) {
 		if (!span_is(call->argv[2], words[i][0]))
 			continue;
 		resp_errorf(
@@ -243,7 +244,7 @@ import_begin(struct migration_lcore *l, struct slot_ranges ranges, struct resp_w
 		job_draw_name(model.name, server_prng(l->repl->server));
 		const struct import *im = create(l, &model, w);
 		if (im != NULL)
-			resp_bulk(w, import_name(im));
+			resp_bulk(w, job_name(im->job));
 	}
 }
 
@@ -270,12 +271,12 @@ import_trim_slots(struct migration_lcore *l, const struct call *call, struct res
 			slot_word_state(slot_table_get(l->node->slots, (uint16_t)slot));
 		const struct moving_task *task = moving_task_of(moving_of(l), slot);
 		if ((state != SLOT_REMOTE && state != SLOT_UNOWNED) ||
-		    (task != NULL && task->imports) || l->repl->node->role != REPL_PRIMARY) {
+		    (task != NULL && task->imports) || node_follows(l->repl->node->group)) {
 			resp_errorf(w, "ERR the slot %u is served by this node", slot);
 			return;
 		}
 	}
-	ranges_mark(ranges, &trim.slots, true);
+	ranges_mark(ranges, &trim.slots);
 	trim_finish(&trim, l->repl->server);
 	keyspace_select(server_keys(l->repl->server), call->session->db);
 	server_feed(l->repl->server)->by_handler = true;

@@ -14,7 +14,7 @@
 bool
 import_open(struct slot_migration *node)
 {
-	struct repl_lcore *first = node->members[0]->repl;
+	struct repl_lcore *first = node->by_server[0]->repl;
 	struct moving_slots *moving = &first->node->moving;
 	node->imports = first->allocator->alloc(first->allocator, sizeof(*node->imports));
 	if (node->imports == NULL)
@@ -34,13 +34,13 @@ import_open(struct slot_migration *node)
 void
 import_close(struct slot_migration *node)
 {
-	struct repl_lcore *first = node->members[0]->repl;
+	struct repl_lcore *first = node->by_server[0]->repl;
 	struct import *im;
 	if (node->imports == NULL)
 		return;
 	for (unsigned i = 0; i < SERVER_GROUP_MAX; i++)
 		while ((im = TAILQ_FIRST(&node->imports->of[i])) != NULL)
-			import_free(node->members[i], im);
+			import_free(node->by_server[i], im);
 	first->allocator->release(first->allocator, node->imports, sizeof(*node->imports));
 	node->imports = NULL;
 }
@@ -116,10 +116,9 @@ inherits(const struct migration_lcore *l)
 }
 
 bool
-import_turn(struct migration_lcore *l, uint64_t now_us)
+import_turn(struct migration_lcore *l, uint64_t)
 {
 	bool busy = false;
-	(void)now_us; /* it is that of l->repl */
 	for (struct import *im = TAILQ_FIRST(imports_of(l)), *next; im != NULL; im = next) {
 		next = TAILQ_NEXT(im, link);
 		busy |= turn(l, im);

@@ -76,7 +76,7 @@ struct import {
 TAILQ_HEAD(import_list, import);
 
 struct imports {
-	struct import_list of[SERVER_GROUP_MAX]; /* by member */
+	struct import_list of[SERVER_GROUP_MAX]; /* by server */
 	/* Data lcore 1 is to call inherit_tasks() at this time, or never. A barrier sets it. */
 	uint64_t inherit_at_us;
 	bool leads; /* the control lcore has made this node a primary */
@@ -94,16 +94,10 @@ moving_of(const struct migration_lcore *l)
 	return &l->repl->node->moving;
 }
 
-static inline struct span
-import_name(const struct import *im)
-{
-	return (struct span){(const uint8_t *)im->job->name, JOB_NAME_LEN};
-}
-
 /* ---- life.c ---- */
 
 /* Adds an import with a job like model, inside a barrier. Returns NULL without memory. */
-struct import *import_create(struct migration_lcore *l, struct job *model);
+[[nodiscard]] struct import *import_create(struct migration_lcore *l, struct job *model);
 /* The only writer of im->phase. It asserts the transition, and what holds in the new phase. */
 void import_set_phase(struct import *im, enum import_phase phase);
 /* Closes its connections, and frees it. */

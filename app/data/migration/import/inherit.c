@@ -24,7 +24,8 @@ model_of(struct slot_migration *node, const struct moving_task *task)
 			    .ranges.at = node->parsed};
 	memcpy(model.name, task->name, JOB_NAME_LEN);
 	for (unsigned first = 0, last;
-	     moving_next_range(moving_of(node->members[0]), task, &first, &last); first = last + 1)
+	     moving_next_range(moving_of(node->by_server[0]), task, &first, &last);
+	     first = last + 1)
 		model.ranges.at[model.ranges.count++] =
 			(struct slot_range){(uint16_t)first, (uint16_t)last};
 	return model;
@@ -44,7 +45,7 @@ record_of(struct slot_migration *node, const struct moving_task *task)
 	struct job *job = find_record(node, task);
 	if (job != NULL)
 		return job;
-	struct server *server = node->members[0]->repl->server;
+	struct server *server = node->by_server[0]->repl->server;
 	struct job model = model_of(node, task);
 	model.on_primary = true;
 	model.state = "occurring-on-primary";
@@ -96,9 +97,9 @@ is_granted(const struct migration_lcore *l, const struct moving_task *task)
 void
 inherit_tasks(struct slot_migration *node)
 {
-	struct migration_lcore *l = node->members[0];
+	struct migration_lcore *l = node->by_server[0];
 	struct moving_task *tasks = moving_of(l)->tasks;
-	bool loads = (atomic_load(&l->repl->node->group->closed) & GROUP_LOADING) != 0;
+	bool loads = group_has(l->repl->node->group, STOP_LOADING_FILE);
 	bool leads = node->imports->leads, done = !loads; /* the file may yet end the tasks */
 	for (struct moving_task *task = tasks; task < tasks + MOVING_TASKS_MAX; task++) {
 		if (loads || !task->in_use || task->runner != NULL)
@@ -139,12 +140,12 @@ abandon(struct migration_lcore *l, struct import *im)
 static void
 follow_role(struct slot_migration *node)
 {
-	const struct repl *repl = node->members[0]->repl->node;
+	const struct repl *repl = node->by_server[0]->repl->node;
 	struct import *im;
-	node->imports->leads = repl->role == REPL_PRIMARY;
+	node->imports->leads = !node_follows(repl->group);
 	for (unsigned i = 0; !node->imports->leads && i < repl->lcores; i++)
 		TAILQ_FOREACH (im, &node->imports->of[i], link)
-			abandon(node->members[i], im);
+			abandon(node->by_server[i], im);
 	inherit_tasks(node);
 }
 
@@ -153,7 +154,7 @@ inherit_observe(void *slot_migration, enum moving_event event, struct moving_tas
 		struct span message)
 {
 	struct slot_migration *node = slot_migration;
-	struct migration_lcore *first = node->members[0];
+	struct migration_lcore *first = node->by_server[0];
 	if (event == MOVING_ROLE) {
 		follow_role(node);
 		return;

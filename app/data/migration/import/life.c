@@ -28,7 +28,7 @@ import_create(struct migration_lcore *l, struct job *model)
 	for (unsigned i = 0; i < CHANNEL_COUNT; i++)
 		im->channels[i].reader =
 			(struct reader){.server = l->repl->server, .source = REPLAY_MIGRATION};
-	ranges_mark(model->ranges, &im->scope.slots, true);
+	ranges_mark(model->ranges, &im->scope.slots);
 	TAILQ_INSERT_TAIL(imports_of(l), im, link);
 	l->sides |= SIDE_IMPORT;
 	return im;
@@ -78,9 +78,7 @@ import_free(struct migration_lcore *l, struct import *im)
 bool
 import_may_write(const struct migration_lcore *l)
 {
-	const struct repl *repl = l->repl->node;
-	return repl->role == REPL_PRIMARY && !repl_writes_paused(l->repl) &&
-	       server_pause_level(l->repl->server) == PAUSE_NONE && !l->repl->disk_is_behind;
+	return server_allows(l->repl->server, ACTION_MOVE_KEYS);
 }
 
 bool

@@ -6,6 +6,8 @@
  */
 #include "app/data/migration/import/progress.h"
 
+#include <stdcountof.h>
+
 #include "app/db/exec/handler.h"
 #include "proto/base/assert.h"
 #include "proto/base/elapsed.h"
@@ -138,7 +140,7 @@ progress_take_words(struct progress *p, const struct span *argv, uint32_t argc, 
 			take_capability(p, argv[i], may_bind);
 		return INPUT_IGNORED;
 	}
-	for (size_t i = 0; i < sizeof(ordered) / sizeof(ordered[0]); i++)
+	for (size_t i = 0; i < countof(ordered); i++)
 		if (span_is(argv[0], ordered[i]))
 			return INPUT_UNEXPECTED;
 	return INPUT_UNKNOWN;

@@ -2,16 +2,15 @@
  * configuration and the replication history, one order to the writer at a time. */
 #include "app/data/persist/aof/aof.h"
 
-#include <errno.h>
 #include <stdlib.h>
 #include <string.h>
 #include <unistd.h>
 
 #include "app/data/persist/aof/aof_commands.h"
+#include "app/data/persist/aof/aof_mark.h"
 #include "app/data/persist/aof/aof_state.h"
 #include "app/db/exec/feed.h"
 #include "app/db/exec/info_fields.h"
-#include "app/db/exec/node_role.h"
 #include "app/sys/threads/clock.h"
 #include "app/sys/threads/ipc/relax.h"
 #include "app/sys/threads/log.h"
@@ -41,6 +40,15 @@ aof_open(struct persist *node)
 	return aof->rewrite.file.disk != NULL && aof_writer_open(&aof->writer, node);
 }
 
+static bool
+has_saved_at_shutdown(const struct persist *node)
+{
+	const struct shutdown *shutdown = &node->shutdown;
+	return shutdown->state == SHUTDOWN_DONE && shutdown->save != 0 &&
+	       atomic_load(&node->file.settled) >= shutdown->save &&
+	       node->file.changes_saved == node->file.changes_at_cut; /* it was not cancelled */
+}
+
 void
 aof_close(struct persist *node)
 {
@@ -55,6 +63,8 @@ aof_close(struct persist *node)
 		aof_wake(node);
 	if (aof_writer_close(&aof->writer) && aof->state == AOF_ON)
 		aof_folder_close(&aof->folder, aof->writer.checksum.file.crc);
+	if (aof->mark.dbfilename[0] != '\0' ? has_saved_at_shutdown(node) : aof->clean_due)
+		aof_mark_remove(&aof->folder);
 	if (node->load.is_damaged)
 		aof_claim_retract(&aof->writer.claim);
 	if (aof_claim_exists(&aof->writer.claim))
@@ -77,8 +87,8 @@ follows_stream(const struct aof *aof)
 	return atomic_load_explicit(&aof->state, memory_order_relaxed) >= AOF_STARTING;
 }
 
-static ALWAYS_INLINE uint64_t
-unwritten_bytes(const struct persist_lcore *l)
+ALWAYS_INLINE uint64_t
+aof_unwritten(const struct persist_lcore *l)
 {
 	const struct aof *aof = l->node->aof;
 	return follows_stream(aof) ? elapsed(counter_read(&aof->writer.taken), stream_end_of(l))
@@ -122,8 +132,7 @@ facts_of(const struct persist_lcore *l)
 		.rewrite_scheduled = aof->rewrite.scheduled,
 		.rewrite_may_retry = l->now_us >= aof->rewrite.retry_at_us,
 		.can_snapshot = !snapshot_is_under_way(&node->snapshot) &&
-				!rdb_file_is_loading(l) &&
-				!atomic_load(&node->group->shutting_down),
+				server_allows(l->server, ACTION_REWRITE),
 	};
 }
 
@@ -158,7 +167,8 @@ apply_settings(const struct persist_lcore *l)
 		     policy == AOF_SYNC_ALWAYS || (holds_writes && !is_replica));
 	aof->is_interrupted &= !on && aof->state != AOF_OFF;
 	aof->awaits_base = aof->is_interrupted && aof->hole == 0 &&
-			   (policy == AOF_SYNC_ALWAYS || aof_adopts(aof) || rdb_file_is_loading(l));
+			   (policy == AOF_SYNC_ALWAYS || aof_adopts(aof) ||
+			    !server_allows(l->server, ACTION_SAVE));
 }
 
 void
@@ -176,7 +186,7 @@ abandon_replies(const struct persist *node)
 {
 	uint32_t needs = atomic_load(&node->fences->needs);
 	if ((needs & FENCE_DURABLE) ||
-	    ((needs & FENCE_WRITTEN) && unwritten_bytes(node->members[0]) > 0))
+	    ((needs & FENCE_WRITTEN) && aof_unwritten(node->by_server[0]) > 0))
 		reply_fences_abandon(node->fences);
 }
 
@@ -192,10 +202,8 @@ show_error(struct persist *node)
 	if (error != 0) {
 		abandon_replies(node);
 		atomic_store(&node->group->aof_errno, error);
-		atomic_fetch_or(&node->group->closed, GROUP_AOF_FAILED);
-	} else {
-		atomic_fetch_and(&node->group->closed, ~(uint32_t)GROUP_AOF_FAILED);
 	}
+	stops_set(node->group, STOP_AOF_FAILED, error != 0);
 }
 
 bool
@@ -221,16 +229,11 @@ awaits_sync(const struct persist *node, uint64_t offset)
 }
 
 bool
-aof_has_failed(const struct persist *node)
-{
-	return (atomic_load(&node->group->closed) & GROUP_AOF_FAILED) != 0;
-}
-
-bool
 aof_lacks(const struct persist *node, uint64_t offset)
 {
 	uint64_t durable;
-	return aof_durable(node, &durable) ? durable < offset : aof_has_failed(node);
+	return aof_durable(node, &durable) ? durable < offset
+					   : group_has(node->group, STOP_AOF_FAILED);
 }
 
 bool
@@ -251,18 +254,12 @@ aof_require_sync(struct persist *node, uint64_t offset)
 	atomic_store(&node->aof->writer.required, offset);
 }
 
-uint64_t
-aof_unwritten(const struct persist_lcore *l)
-{
-	return unwritten_bytes(l);
-}
-
 bool
 aof_is_behind(const struct persist_lcore *l)
 {
 	const struct aof *aof = l->node->aof;
 	return aof->awaits_base ||
-	       (unwritten_bytes(l) > AOF_BEHIND_MAX && atomic_load(&aof->writer.error) == 0);
+	       (aof_unwritten(l) > AOF_BEHIND_MAX && atomic_load(&aof->writer.error) == 0);
 }
 
 /* The stream also grows by PINGs, for which nobody waits. So a primary's stall begins with a held
@@ -271,12 +268,12 @@ uint64_t
 aof_stalled_us(struct persist *node, uint64_t offset, uint64_t now_us)
 {
 	struct aof *aof = node->aof;
-	const struct persist_lcore *first = node->members[0];
+	const struct persist_lcore *first = node->by_server[0];
 	bool is_replica = node_acts_as_replica(group_mode(node->group));
 	bool lags = reply_fences_in_file(node->fences) < offset;
 	bool is_needed = is_replica || atomic_load(&node->fences->waiting) != 0 ||
 			 activity_is_timed(&aof->writer.activity);
-	bool loads = (atomic_load(&node->group->closed) & GROUP_LOADING) != 0;
+	bool loads = group_has(node->group, STOP_LOADING_FILE);
 	uint64_t writer_us =
 		activity_stalled_us(&aof->writer.activity,
 				    loads || (lags && is_needed) || aof_is_behind(first), now_us);
@@ -316,7 +313,7 @@ aof_refuses_shutdown(struct persist_lcore *first, bool forced)
 {
 	const struct aof *aof = first->node->aof;
 	const char *outcome = forced ? ". Exit anyway." : ", can't exit.";
-	if (aof->state < AOF_WAITING || rdb_file_is_loading(first))
+	if (aof->state < AOF_WAITING || !server_allows(first->server, ACTION_SAVE))
 		return false;
 	if (aof->error != 0)
 		notes_add(first->notes, NOTE_WARNING, "Errors writing to the AOF file: %s%s",
@@ -420,6 +417,8 @@ take_next_step(struct persist_lcore *l)
 		break;
 	case AOF_STEP_CLEAN:
 		aof->clean_due = false;
+		aof->writer.order.base =
+			(struct aof_base){.keeps_history = aof->keeps_history, .mark = aof->mark};
 		aof_order(l, AOF_ORDER_CLEAN);
 		break;
 	case AOF_STEP_REWRITE:
@@ -465,6 +464,8 @@ turn_off(struct persist_lcore *l)
 			  "Killing running AOF rewrite child: appendonly was turned off");
 	outdated_aof_note_switch(l);
 	detach(l, AOF_OFF, "appendonly was turned off");
+	aof->clean_due |= aof->mark.dbfilename[0] != '\0';
+	aof->mark = (struct aof_mark){};
 	aof->settling |= aof->stop_due;
 	aof->rewrite.scheduled = false;
 	aof->hole = 0;
@@ -497,6 +498,7 @@ follow_config(struct persist_lcore *l)
 	if (!config->appendonly && aof->state != AOF_OFF) {
 		turn_off(l);
 	} else if (config->appendonly && (aof->state == AOF_OFF || moved)) {
+		memcpy(aof->mark.dbfilename, config->dbfilename, sizeof(aof->mark.dbfilename));
 		detach(l, AOF_WAITING, "appendonly was turned on, or dir has changed");
 		aof->rewrite.retry_at_us = 0;
 	}
@@ -548,7 +550,7 @@ is_idle(const struct persist_lcore *l)
 ALWAYS_INLINE bool
 aof_wants_barrier(const struct persist_lcore *l)
 {
-	return l->self == 1 && !l->node->aof->dormant && has_step_due(l);
+	return !l->node->aof->dormant && has_step_due(l);
 }
 
 static void
@@ -563,7 +565,7 @@ aof_suspend(struct persist_lcore *l)
 {
 	struct aof *aof = l->node->aof;
 	while (snapshot_file_is_finishing(&aof->rewrite.file))
-		if (!snapshot_file_turn(l->node->members[0], &aof->rewrite.file, false))
+		if (!snapshot_file_turn(l->node->by_server[0], &aof->rewrite.file, false))
 			relax_sleep_briefly();
 	do {
 		await_writer(l);
@@ -587,7 +589,7 @@ aof_wake(void *persist)
 	struct persist *node = persist;
 	/* The limit rises only outside barriers, so a barrier's orders precede its bytes. */
 	if (node->aof->feeds && node->group->actor == NULL)
-		aof_writer_allow(&node->aof->writer, stream_end_of(node->members[0]));
+		aof_writer_allow(&node->aof->writer, stream_end_of(node->by_server[0]));
 }
 
 bool
@@ -625,17 +627,18 @@ aof_turn(struct persist_lcore *l)
 }
 
 bool
-aof_has_work(const struct persist *node)
+aof_has_work(const struct persist_lcore *first)
 {
-	const struct aof *aof = node->aof;
+	const struct aof *aof = first->node->aof;
 	return (aof->ordering && !aof_writer_has_order(&aof->writer)) ||
 	       disk_waiting(aof->rewrite.file.disk) || current_error(aof) != aof->error;
 }
 
-bool
-aof_is_watched(const struct persist *node)
+uint64_t
+aof_next_at(const struct persist_lcore *first)
 {
-	return node->aof->state != AOF_OFF || node->aof->rewrite.scheduled;
+	bool is_watched = first->node->aof->state != AOF_OFF || first->node->aof->rewrite.scheduled;
+	return is_watched ? first->watch_at_us + JOB_IDLE_US : UINT64_MAX;
 }
 
 void
@@ -676,7 +679,7 @@ aof_info(const struct persist_lcore *l, struct text *out)
 		INFO_NUMBER("aof_current_size", aof_size(aof)),
 		INFO_NUMBER("aof_base_size", aof->base_size),
 		INFO_NUMBER("aof_pending_rewrite", waits),
-		INFO_NUMBER("aof_buffer_length", unwritten_bytes(l)),
+		INFO_NUMBER("aof_buffer_length", aof_unwritten(l)),
 		INFO_NUMBER("aof_pending_bio_fsync", atomic_load(&aof->writer.syncing)),
 		INFO_NUMBER("aof_delayed_fsync",
 			    counter_read(&aof->writer.slow_syncs) - aof->slow_syncs_reset),

@@ -81,13 +81,10 @@ void aof_wake(void *persist);
  * then does not end the batch.
  * Call this before aof_turn(). Returns whether this turn defers; persist_next_at() has the next. */
 bool aof_defer(struct persist_lcore *l, unsigned frames, unsigned writers, uint64_t turn_us);
-/* Ten times a second, on data lcore 1: schedules an automatic rewrite if one is due. */
+/* The background job (background.h). Its watch schedules an automatic rewrite if one is due. */
 void aof_watch(struct persist_lcore *first);
-/* These are for data lcore 1 before it sleeps: whether aof_turn() has work now, and whether
- * aof_watch() has to be called. */
-bool aof_has_work(const struct persist *node);
-bool aof_is_watched(const struct persist *node);
-/* Returns whether aof_act() has a step to take without any command. */
+uint64_t aof_next_at(const struct persist_lcore *first);
+bool aof_has_work(const struct persist_lcore *first);
 bool aof_wants_barrier(const struct persist_lcore *l);
 /* Call this at the end of every barrier, when all writes have been appended to the stream. */
 void aof_act(struct persist_lcore *l);
@@ -134,8 +131,6 @@ bool aof_is_behind(const struct persist_lcore *l);
 /* Returns for how long the service has waited for one write or sync of the files. offset is the end
  * of the stream. Any lcore may call it. */
 uint64_t aof_stalled_us(struct persist *node, uint64_t offset, uint64_t now_us);
-/* Returns whether a restart would load a file that cannot be written now. */
-bool aof_has_failed(const struct persist *node);
 /* Returns whether a restart may load a file that ends before offset. */
 bool aof_lacks(const struct persist *node, uint64_t offset);
 /* Returns whether the stream is synced up to offset, or there is no file that can be. Otherwise it

@@ -87,11 +87,10 @@ bytes_of(const struct buffer *b)
 /* ---- output ---- */
 
 static bool
-flush(struct resp_writer *w, size_t need)
+flush(struct resp_writer *w, size_t)
 {
 	struct aof_commands *c = (struct aof_commands *)w;
 	struct span bytes = {c->output, (size_t)(w->at - c->output)};
-	(void)need;
 	if (c->error == 0)
 		c->error = c->write(c->owner, bytes);
 	w->at = c->output;

@@ -21,8 +21,9 @@ struct aof_commands;
 typedef int (*aof_commands_output)(void *owner, struct span bytes);
 
 /* Begins the output, with a time stamp unless stamp_s is 0. Returns NULL without memory. */
-struct aof_commands *aof_commands_create(struct allocator *allocator, aof_commands_output output,
-					 void *owner, uint64_t stamp_s);
+[[nodiscard]] struct aof_commands *aof_commands_create(struct allocator *allocator,
+						       aof_commands_output output, void *owner,
+						       uint64_t stamp_s);
 /* Makes collections begin with RESTORE. Call it before the first key. */
 void aof_commands_prefer_restore(struct aof_commands *c);
 /* Takes the next bytes of the RDB file. Everything is written when its end has been taken. Returns

@@ -5,6 +5,7 @@
  *     NAME.n.incr.aof      the commands since then, in one or more files
  *     NAME.closed          after an orderly shutdown: the size and checksum that the files had then
  *     NAME.accept          made by an operator: the next start takes the files as they are
+ *     NAME.enabled         CONFIG SET has turned appendonly on (aof_mark.h)
  *     temp-NAME.*          not listed yet
  *
  * - Whenever the machine stops, the manifest lists files that exist and belong together. A file's
@@ -54,11 +55,17 @@ enum aof_sequel {
 	AOF_SEQUEL_TEMPORARY, /* the one from aof_folder_start() */
 };
 
+/* The contents of NAME.enabled. */
+struct aof_mark {
+	char dbfilename[CONFIG_TEXT_MAX]; /* empty: the folder is to have no mark */
+};
+
 struct aof_base {
 	bool as_commands;   /* aof-use-rdb-preamble no */
 	bool keeps_history; /* aof-disable-auto-gc yes */
 	enum aof_sequel sequel;
 	uint64_t received_size; /* it is the snapshot of a full sync; 0: a rewrite has made it */
+	struct aof_mark mark;
 };
 
 /* The base for a folder that has no files yet. */

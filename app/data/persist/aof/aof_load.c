@@ -11,8 +11,8 @@
 
 #include "app/data/persist/aof/aof.h"
 #include "app/data/persist/aof/aof_commands.h"
+#include "app/data/persist/aof/aof_mark.h"
 #include "app/data/persist/aof/aof_state.h"
-#include "app/data/persist/file_facts.h"
 #include "app/data/persist/persist.h"
 #include "app/db/cmd/scripts/functions.h"
 #include "app/db/exec/feed.h"
@@ -24,7 +24,6 @@
 #include "proto/aof/checksum.h"
 #include "proto/aof/encoder.h"
 #include "proto/aof/rebuild.h"
-#include "proto/base/bytes.h"
 #include "proto/base/crc64.h"
 
 #define CHECK_TOOL                                                                                 \
@@ -224,6 +223,7 @@ aof_load_open(struct persist_lcore *first)
 	aof->state = AOF_LOADING;
 	aof->dormant = false;
 	aof->folder = a->folder;
+	aof_mark_remove(&a->folder);
 	int rc = aof_folder_upgrade(&a->folder, config->dir);
 	if (rc < 0)
 		refuse(first, "The old-style AOF file %s could not be moved into %s: %s",
@@ -729,8 +729,8 @@ aof_load_again(void *persist_lcore)
 {
 	struct persist_lcore *l = persist_lcore;
 	struct persist *node = l->node;
-	if (rdb_file_is_loading(l) || node->pieces.open || node->replaced.under_way ||
-	    has_failed(l))
+	if (!server_allows(l->server, ACTION_SAVE) || node->pieces.open ||
+	    node->replaced.under_way || has_failed(l))
 		return "LOADING Redis is loading the dataset in memory";
 	struct aof_load *a = create(l);
 	if (a == NULL)

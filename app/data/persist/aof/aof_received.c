@@ -55,7 +55,8 @@ aof_received_step(struct persist_lcore *l)
 	}
 	order->base = (struct aof_base){.keeps_history = aof->keeps_history,
 					.sequel = AOF_SEQUEL_TEMPORARY,
-					.received_size = aof->received.size};
+					.received_size = aof->received.size,
+					.mark = aof->mark};
 	aof_order(l, AOF_ORDER_ADOPT);
 }
 

@@ -9,6 +9,7 @@
 #include <string.h>
 
 #include "app/data/persist/aof/aof_commands.h"
+#include "app/data/persist/aof/aof_mark.h"
 #include "app/data/persist/aof/aof_state.h"
 #include "app/db/exec/stats/latency.h"
 #include "app/sys/threads/log.h"
@@ -77,7 +78,7 @@ end_base(void *aof_rewrite, int result, const char *given_up)
 		result = mark_base(r);
 	if (result == 0) {
 		log_notice("Background AOF rewrite terminated with success");
-		result = aof_folder_install(&r->folder, &r->base);
+		result = aof_mark_install(&r->folder, &r->base);
 	}
 	if (result == 0)
 		log_notice("Background AOF rewrite finished successfully");
@@ -166,7 +167,8 @@ aof_rewrite_begin(struct persist_lcore *l)
 	r->bytes_at_cut = atomic_load(&aof->writer.bytes);
 	r->changes_at_cut = rdb_file_changes(l->node);
 	r->base = (struct aof_base){.as_commands = !config->aof_use_rdb_preamble,
-				    .keeps_history = config->aof_disable_auto_gc};
+				    .keeps_history = config->aof_disable_auto_gc,
+				    .mark = aof->mark};
 	r->file.uncompressed = r->base.as_commands;
 	aof_folder_init(&r->folder, config);
 	aof_folder_temporary_base(&r->folder, r->file.temporary);
@@ -181,7 +183,7 @@ aof_rewrite_begin(struct persist_lcore *l)
 	r->history =
 		aof->state != AOF_OFF ? aof->writer.order.history : (struct snapshot_history){0};
 	r->checksum = (struct aof_checksum){0};
-	snapshot_file_begin(l->node->members[0], &r->file,
+	snapshot_file_begin(l->node->by_server[0], &r->file,
 			    r->history.id[0] != '\0' ? &r->history : NULL,
 			    aof->state == AOF_STARTING);
 }

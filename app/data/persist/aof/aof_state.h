@@ -65,6 +65,7 @@ struct aof {
 	_Atomic bool broken;   /* aof_break() was called, and aof_act() has not seen it yet */
 	_Atomic bool settling; /* aof_is_settling() */
 	struct aof_folder folder;
+	struct aof_mark mark;
 	char id[RDB_KEYS_ID_LEN]; /* that the writer has been given */
 	bool ordering;            /* the result of writer.order has not been taken yet */
 	bool stop_due, relabel_due, clean_due; /* orders that wait for their turn */

@@ -16,7 +16,7 @@ syncs_all(const struct aof *aof)
 bool
 aof_whole_is_wanted(const struct persist *node)
 {
-	return syncs_all(node->aof) && node->hooks->aof->is_whole(node->members[0]->replication);
+	return syncs_all(node->aof) && node->hooks->aof->is_whole(node->by_server[0]->replication);
 }
 
 /* A whole node acknowledges nothing before its claim is made, so a member of a set has one. */

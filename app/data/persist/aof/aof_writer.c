@@ -10,6 +10,7 @@
 #include <string.h>
 #include <unistd.h>
 
+#include "app/data/persist/aof/aof_mark.h"
 #include "app/data/persist/persist.h"
 #include "app/sys/threads/clock.h"
 #include "app/sys/threads/ipc/relax.h"
@@ -47,7 +48,7 @@ hooks_of(const struct aof_writer *w)
 static void *
 replication_of(const struct aof_writer *w)
 {
-	return w->node->members[0]->replication;
+	return w->node->by_server[0]->replication;
 }
 
 static uint64_t
@@ -442,7 +443,7 @@ complete(struct aof_writer *w, uint64_t position)
 static int
 adopt(const struct aof_writer *w, const struct aof_order *order)
 {
-	int rc = w->follows ? aof_folder_install(&order->folder, &order->base) : -ENODATA;
+	int rc = w->follows ? aof_mark_install(&order->folder, &order->base) : -ENODATA;
 	if (rc == 0)
 		log_notice("The snapshot of the full sync is the new AOF base file");
 	return rc;
@@ -533,6 +534,13 @@ relabel(struct aof_writer *w, const struct aof_order *order)
 }
 
 static int
+clean(const struct aof_order *order)
+{
+	int rc = order->base.mark.dbfilename[0] == '\0' ? aof_mark_remove(&order->folder) : 0;
+	return order->base.keeps_history || rc < 0 ? rc : aof_folder_clean(&order->folder);
+}
+
+static int
 obey(struct aof_writer *w, const struct aof_order *order)
 {
 	switch (order->kind) {
@@ -567,7 +575,7 @@ obey(struct aof_writer *w, const struct aof_order *order)
 	case AOF_ORDER_CLEAN:
 		break;
 	}
-	return aof_folder_clean(&order->folder);
+	return clean(order);
 }
 
 /* ---- the loop ---- */

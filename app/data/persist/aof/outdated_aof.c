@@ -103,7 +103,7 @@ outdated_aof_note_switch(struct persist_lcore *l)
 	struct outdated_aof *o = &l->node->outdated;
 	o->save_at_us = server_now_us(l->server) + SAVE_DELAY_US;
 	o->save_number = l->node->file.number;
-	o->had_failed = aof_has_failed(l->node);
+	o->had_failed = group_has(l->node->group, STOP_AOF_FAILED);
 }
 
 /* The switch is also the way to accept writes with a full disk. A background save that fails would
@@ -114,7 +114,8 @@ outdated_aof_watch(struct persist_lcore *first)
 	const struct config *config = server_config(first->server);
 	struct persist *node = first->node;
 	struct outdated_aof *o = &node->outdated;
-	if (o->save_at_us == 0 || first->now_us < o->save_at_us || rdb_file_is_loading(first))
+	if (o->save_at_us == 0 || first->now_us < o->save_at_us ||
+	    !server_allows(first->server, ACTION_SAVE))
 		return;
 	o->save_at_us = 0;
 	if (config->save_points.count > 0 && !config->appendonly && !node->load.is_damaged &&
@@ -132,7 +133,8 @@ outdated_aof_begin_save(struct persist_lcore *first)
 	bool is_closed = aof->state == AOF_OFF && !aof->stop_due && !aof->ordering &&
 			 !snapshot_file_is_busy(&aof->rewrite.file);
 	o->is_moving = is_closed && o->files.origin != AOF_ORIGIN_UNKNOWN &&
-		       o->changes != node->file.changes_at_cut && !rdb_file_is_loading(first) &&
+		       o->changes != node->file.changes_at_cut &&
+		       server_allows(first->server, ACTION_SAVE) &&
 		       strcmp(o->files.rdb_path, node->file.path) == 0;
 	o->moving = o->files;
 	aof->dormant &= !o->is_moving;

@@ -37,7 +37,7 @@
 #define LISTPACK_INTEGER_MAX 10u /* bytes of the longest */
 #define LISTPACK_AROUND_MAX  10u /* bytes of an entry besides its text */
 #define NO_BLANK             0u
-/* The only length within a block for which stock servers have two incompatible listpack forms
+/* The only length within a block that some releases of Redis and Valkey cannot read in a listpack
  * (listpack.c, format_back()). Such a string is kept out of listpacks. */
 #define UNPORTABLE_LEN 16378u
 /* After so many strings of a similar length that did not shrink, only one in so many is tried. The

@@ -30,8 +30,8 @@ struct rdb_compress_options {
 };
 
 /* options is copied. Returns NULL without memory. */
-struct rdb_compress *rdb_compress_create(struct allocator *allocator,
-					 const struct rdb_compress_options *options);
+[[nodiscard]] struct rdb_compress *rdb_compress_create(struct allocator *allocator,
+						       const struct rdb_compress_options *options);
 /* Takes the next bytes of the file, up to its footer. No value in them may be compressed already.
  * Returns 0 or negative errno. */
 int rdb_compress_add(struct rdb_compress *c, struct span bytes);

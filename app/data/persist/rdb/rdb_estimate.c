@@ -136,6 +136,7 @@ rdb_estimate_add(struct rdb_estimate *e, struct server *server,
 		 const struct rdb_item *item)
 {
 	const struct allocator *a = server_data_allocator(server);
+	e->keys += event == RDB_KEY;
 	if (item->type == RDB_TYPE_STRING && event == RDB_STRING)
 		add_entry(e, a, item, true);
 	if (event == RDB_KEY && item->type < RDB_ESTIMATE_TYPES && rdb_value_known(item->type)) {

@@ -29,7 +29,7 @@ struct rdb_kind {
 };
 
 struct rdb_estimate {                                 /* all zero at first */
-	uint64_t bytes;                               /* for the keys so far */
+	uint64_t keys, bytes;                         /* the keys so far, and their memory */
 	struct rdb_kind kinds[RDB_ESTIMATE_TYPES][2]; /* small values, and large ones */
 	/* These describe the value that is being read. */
 	bool in_value;

@@ -33,12 +33,10 @@ log_begin(void *persist)
 static int
 give_name(void *persist, int rc, const char *given_up)
 {
-	const struct persist *node = persist;
+	struct persist *node = persist;
 	const struct rdb_file *file = &node->file;
 	if (rc == 0)
-		rc = folder_rename(file->out.temporary, file->path) < 0
-			     ? -errno
-			     : disk_sync_directory(file->path);
+		rc = recall_file_replace_rdb(&node->recall, file->out.temporary, file->path);
 	if (rc == -ECANCELED) {
 		log_notice("Background saving was cancelled: %s", given_up);
 	} else if (rc < 0) {
@@ -58,20 +56,14 @@ rdb_file_changes(const struct persist *node)
 {
 	uint64_t sum = 0;
 	for (unsigned i = 0; i < node->lcores; i++)
-		sum += atomic_load_explicit(&node->members[i]->changes, memory_order_relaxed);
+		sum += atomic_load_explicit(&node->by_server[i]->changes, memory_order_relaxed);
 	return sum;
-}
-
-static bool
-under_way(const struct rdb_file *file)
-{
-	return snapshot_file_is_busy(&file->out);
 }
 
 bool
 rdb_file_is_saving(const struct rdb_file *file)
 {
-	return under_way(file);
+	return snapshot_file_is_busy(&file->out);
 }
 
 static bool
@@ -80,8 +72,8 @@ last_has_failed(const struct persist *node)
 	return node->file.lacked_memory || atomic_load(&node->group->save_failed);
 }
 
-static void
-begin(struct persist_lcore *first)
+void
+rdb_file_begin(struct persist_lcore *first)
 {
 	struct persist *node = first->node;
 	struct rdb_file *file = &node->file;
@@ -158,7 +150,7 @@ save_anew(struct persist_lcore *first)
 {
 	struct persist *node = first->node;
 	struct rdb_file *file = &node->file;
-	if (!under_way(file))
+	if (!rdb_file_is_saving(file))
 		return "no save is in progress";
 	rdb_file_give_up(node, FLUSHED);
 	rdb_file_schedule(file, "All keys have been flushed. Saving...",
@@ -171,7 +163,8 @@ static const char *
 save_cancel(struct persist *node, bool *later)
 {
 	struct rdb_file *file = &node->file;
-	*later = !under_way(file) || file->began_urgent || snapshot_file_is_finishing(&file->out);
+	*later = !rdb_file_is_saving(file) || file->began_urgent ||
+		 snapshot_file_is_finishing(&file->out);
 	if (!*later)
 		rdb_file_give_up(node, "BGSAVE CANCEL");
 	else if (file->scheduled && !file->urgent)
@@ -194,7 +187,7 @@ rdb_file_save(struct persist_lcore *first, enum save_how how, bool *later)
 	if (how == SAVE_ANEW)
 		return save_anew(first);
 	*later = snapshot_is_under_way(&first->node->snapshot);
-	if (under_way(file))
+	if (rdb_file_is_saving(file))
 		return "ERR Background save already in progress";
 	if (*later && how == SAVE_NOW)
 		return aof_takes_snapshot(first->node) ? OTHER_CHILD("AOF") : OTHER_CHILD("RDB");
@@ -203,7 +196,7 @@ rdb_file_save(struct persist_lcore *first, enum save_how how, bool *later)
 	else
 		rdb_file_schedule(file, "Background saving started", RDB_SAVE_BACKGROUND);
 	if (!*later)
-		begin(first);
+		rdb_file_begin(first);
 	return NULL;
 }
 
@@ -214,9 +207,10 @@ rdb_file_wants_barrier(const struct persist_lcore *l)
 {
 	const struct persist *node = l->node;
 	const struct rdb_file *file = &node->file;
-	return l->self == 1 && file->scheduled && !snapshot_is_under_way(&node->snapshot) &&
-	       !under_way(file) && !(group_mode(node->group) & SLOT_MODE_LOADING) &&
-	       (file->urgent || !node->hooks->dataset_is_partial(l->replication));
+	return file->scheduled && !snapshot_is_under_way(&node->snapshot) &&
+	       !rdb_file_is_saving(file) &&
+	       (file->urgent ? !group_has(node->group, STOP_LOADING_SYNC)
+			     : server_allows(l->server, ACTION_SAVE));
 }
 
 bool
@@ -227,8 +221,9 @@ rdb_file_hurry_if_current(struct persist_lcore *first)
 	const struct config *config = server_config(first->server);
 	char path[DISK_PATH_MAX];
 	folder_path(path, config->dir, config->dbfilename);
-	if (!under_way(file) || file->out.failed || file->scheduled || folder_has_namesake() ||
-	    file->changes_at_cut != rdb_file_changes(node) || strcmp(path, file->path) != 0 ||
+	if (!rdb_file_is_saving(file) || file->out.failed || file->scheduled ||
+	    folder_has_namesake() || file->changes_at_cut != rdb_file_changes(node) ||
+	    strcmp(path, file->path) != 0 ||
 	    file->position_at_cut != node->hooks->aof->end(first->replication))
 		return false;
 	file->began_urgent = true;
@@ -240,30 +235,17 @@ rdb_file_hurry_if_current(struct persist_lcore *first)
 }
 
 void
-rdb_file_act(struct persist_lcore *l)
-{
-	if (rdb_file_wants_barrier(l))
-		begin(l);
-}
-
-bool
-rdb_file_is_loading(const struct persist_lcore *l)
-{
-	return l->node->load.under_way || l->node->hooks->dataset_is_partial(l->replication) ||
-	       (group_mode(l->node->group) & SLOT_MODE_LOADING) != 0;
-}
-
-void
 rdb_file_watch(struct persist_lcore *first)
 {
 	struct rdb_file *file = &first->node->file;
 	char why[RDB_FILE_WHY_MAX];
 	uint64_t now_s = server_unix_ms(first->server) / 1000;
 	bool failed = last_has_failed(first->node);
-	if (!under_way(file) && !snapshot_is_under_way(&first->node->snapshot) &&
+	if (!rdb_file_is_saving(file) && !snapshot_is_under_way(&first->node->snapshot) &&
 	    !first->node->pieces.open)
 		folder_close_earlier();
-	if (under_way(file) || file->scheduled || rdb_file_is_loading(first) ||
+	if (rdb_file_is_saving(file) || file->scheduled ||
+	    !server_allows(first->server, ACTION_SAVE) ||
 	    (failed && first->now_us < file->cut_at_us + RDB_FILE_RETRY_US))
 		return;
 	const struct save_point *point =
@@ -324,10 +306,19 @@ rdb_file_turn(struct persist_lcore *first)
 				  !file_pieces_keeps(&first->node->pieces));
 }
 
-bool
-rdb_file_waiting(const struct rdb_file *file)
+uint64_t
+rdb_file_next_at(const struct persist_lcore *first)
 {
-	return disk_waiting(file->out.disk);
+	return server_config(first->server)->save_points.count > 0 ||
+			       first->node->file.lacked_memory
+		       ? first->watch_at_us + JOB_IDLE_US
+		       : UINT64_MAX;
+}
+
+bool
+rdb_file_has_work(const struct persist_lcore *first)
+{
+	return disk_waiting(first->node->file.out.disk);
 }
 
 uint64_t
@@ -341,11 +332,11 @@ rdb_file_info(const struct persist_lcore *l, struct text *out)
 {
 	const struct persist *node = l->node;
 	const struct rdb_file *file = &node->file;
-	bool failed = last_has_failed(node), busy = under_way(file);
+	bool failed = last_has_failed(node), busy = rdb_file_is_saving(file);
 	bool walks = snapshot_is_under_way(&node->snapshot);
 	uint64_t taken = 0;
 	for (unsigned i = 0; walks && i < node->lcores; i++)
-		taken += node->members[i]->keys_taken;
+		taken += node->by_server[i]->keys_taken;
 	long took_s = atomic_load(&file->ended) > 0 ? (long)file->last_took_s : -1;
 	long runs_s = busy ? (long)(elapsed(file->cut_at_us, l->now_us) / 1000000) : -1;
 	const struct info_field fields[] = {

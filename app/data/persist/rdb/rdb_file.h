@@ -70,17 +70,14 @@ void rdb_file_give_up(struct persist *node, const char *why);
 bool rdb_file_hurry_if_current(struct persist_lcore *first);
 /* Returns the number of the save that has the keys as they are in this barrier, for SAVE. */
 uint64_t rdb_file_awaited(const struct rdb_file *file);
-/* Ten times a second, on data lcore 1: schedules a save if a save point or a retry is due. */
+/* The background job (background.h). Its watch schedules a save if a save point or a retry is due,
+ * and its act begins that save. */
 void rdb_file_watch(struct persist_lcore *first);
-/* Call this each turn of data lcore 1. Returns true if there was work. */
 bool rdb_file_turn(struct persist_lcore *first);
-/* True: a scheduled save can begin; rdb_file_act() begins it, inside the barrier. */
+uint64_t rdb_file_next_at(const struct persist_lcore *first);
+bool rdb_file_has_work(const struct persist_lcore *first);
 bool rdb_file_wants_barrier(const struct persist_lcore *l);
-void rdb_file_act(struct persist_lcore *l);
-/* True: the keyspaces hold only a part of a data set, which must not be saved. */
-bool rdb_file_is_loading(const struct persist_lcore *l);
-/* True: the helper has finished a job. */
-bool rdb_file_waiting(const struct rdb_file *file);
+void rdb_file_begin(struct persist_lcore *first);
 /* These give the Unix time for LASTSAVE, and the rdb_ fields of INFO. Call them inside a
  * barrier. */
 uint64_t rdb_file_saved_at_s(const struct persist_lcore *l);

@@ -9,8 +9,8 @@
 #include "app/db/cmd/scripts/functions.h"
 #include "app/db/cmd/values/rdb_names.h"
 #include "app/db/exec/handler.h"
-#include "app/db/exec/locks.h"
 #include "app/db/exec/server.h"
+#include "app/db/exec/text.h"
 #include "app/db/store/field_times.h"
 #include "proto/base/number.h"
 #include "proto/rdb/skim.h"
@@ -286,6 +286,8 @@ note_history(struct rdb_keys *keys, struct span name, struct span value)
 		(void)!number_parse(value.at, value.len, &keys->history.db);
 	else if (span_is(name, "sync-epoch"))
 		(void)!number_parse(value.at, value.len, &keys->history.sync_epoch);
+	else if (span_is(name, RDB_KEYS_CHANGED_AUX) && !keys->only_reads)
+		atomic_store(&server_group(keys->server)->has_own_changes, true);
 	if (rdb_keys_have_history(keys) && !keys->feeds_expired)
 		keys->dead_ms = 0;
 }
@@ -355,7 +357,7 @@ is_unsupported(const struct rdb_keys *keys, enum rdb_event event)
 	uint8_t type = keys->reader.item.type;
 	if (event == RDB_MODULE_AUX)
 		return !server_config(keys->server)->rdb_skip_module_aux;
-	return (event == RDB_NUMBER && type == RDB_TYPE_MODULE) ||
+	return (event == RDB_NUMBER && type == RDB_TYPE_MODULE) || event == RDB_BAD_ATTRIBUTE ||
 	       (event == RDB_BAD_TYPE && rdb_foreign_type(type, keys->reader.dialect) != NULL);
 }
 
@@ -424,24 +426,6 @@ take_long_string(struct rdb_keys *keys)
 	return give_room(keys) ? RDB_KEYS_TAKEN : RDB_KEYS_NO_ROOM;
 }
 
-/* Quotes the key as redis-cli reads it. Dots follow one that is cut short. Commas and equals signs
- * are escaped too, because clients split a field of INFO there. */
-static void
-note_refused_key(struct rdb_keys *keys)
-{
-	struct span key = keys->reader.item.key;
-	char *text = keys->refused_key;
-	const size_t size = sizeof(keys->refused_key);
-	size_t len = 0, i = 0;
-	text[len++] = '"';
-	for (; key.at != NULL && i < key.len && len + sizeof("\\xff\"...") <= size; i++) {
-		uint8_t c = key.at[i];
-		bool is_plain = c >= ' ' && c <= '~' && strchr("\"\\,=", c) == NULL;
-		len += (size_t)snprintf(text + len, size - len, is_plain ? "%c" : "\\x%02x", c);
-	}
-	snprintf(text + len, size - len, "\"%s", i < key.len ? "..." : "");
-}
-
 static enum rdb_keys_refusal
 take(struct rdb_keys *keys, enum rdb_event event)
 {
@@ -484,8 +468,11 @@ rdb_keys_refusal_detail(const struct rdb_keys *keys, char text[RDB_KEYS_DETAIL_S
 	if (keys->bad == RDB_BAD_VERSION) {
 		snprintf(text, RDB_KEYS_DETAIL_SIZE, "RDB version %u", r->version);
 	} else if (keys->bad == RDB_BAD_OPCODE) {
-		snprintf(text, RDB_KEYS_DETAIL_SIZE, "RDB version %u, opcode %u", r->version,
-			 r->item.type);
+		bool is_write =
+			r->item.type == RDB_OP_INLINE_WRITE && r->dialect == RDB_DIALECT_VALKEY;
+		snprintf(text, RDB_KEYS_DETAIL_SIZE, "RDB version %u, opcode %u%s", r->version,
+			 r->item.type,
+			 is_write ? " (a write during a forkless sync): run SAVE in Valkey" : "");
 	} else if (keys->bad == RDB_MODULE_AUX) {
 		rdb_module_name(r->item.number, name);
 		snprintf(text, RDB_KEYS_DETAIL_SIZE, "RDB version %u, aux data of module %.9s",
@@ -556,7 +543,7 @@ read_event(struct rdb_keys *keys, enum rdb_event event, struct span *in, unsigne
 			rdb_templates_fields(keys->templates, keys->reader.item.numbers[0]));
 	enum rdb_keys_refusal refusal = take(keys, event);
 	if (refusal == RDB_KEYS_OTHER_TYPE || event == RDB_BAD_TYPE)
-		note_refused_key(keys);
+		text_quote(keys->reader.item.key, keys->refused_key, sizeof(keys->refused_key));
 	if (refusal != RDB_KEYS_TAKEN || !keys->building)
 		return refusal;
 	return refusal_of(rdb_value_items(&keys->value, &keys->reader, in, events));

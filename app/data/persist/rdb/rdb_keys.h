@@ -24,6 +24,8 @@ struct server;
 #define RDB_KEYS_SHOWN_SIZE  112u /* of a key in a message */
 /* Our files have this aux field, with the value "redis", while the node uses that format. */
 #define RDB_KEYS_FORMAT_AUX "field-ttl-format"
+/* A replica's snapshots have this one while server_group.has_own_changes is set. */
+#define RDB_KEYS_CHANGED_AUX "repl-own-changes"
 
 enum rdb_keys_refusal {
 	RDB_KEYS_TAKEN,      /* nothing was refused */
@@ -39,7 +41,7 @@ enum rdb_keys_refusal {
 
 struct rdb_keys {
 	struct rdb_reader reader;
-	struct server *server; /* any member of the group */
+	struct server *server; /* any server of the group */
 	struct allocator *allocator;
 	uint32_t db;             /* that the file has selected */
 	uint16_t slot;           /* of the last key that was stored */

@@ -7,7 +7,6 @@
 #include <stdio.h>
 #include <string.h>
 #include <sys/stat.h>
-#include <unistd.h>
 
 #include "app/data/persist/aof/aof_load.h"
 #include "app/data/persist/file_facts.h"
@@ -16,7 +15,6 @@
 #include "app/db/exec/info_fields.h"
 #include "app/db/exec/rdb_version.h"
 #include "app/sys/threads/folder.h"
-#include "app/sys/threads/ipc/barrier.h"
 #include "app/sys/threads/log.h"
 #include "proto/base/elapsed.h"
 
@@ -97,7 +95,7 @@ rdb_load_begin(struct persist_lcore *l, uint64_t size)
 	load->started_s = server_unix_ms(l->server) / 1000;
 	rdb_keys_init(load->keys, l->server, l->allocator, size);
 	load->under_way = true;
-	atomic_fetch_or(&l->node->group->closed, GROUP_LOADING);
+	stops_set(l->node->group, STOP_LOADING_FILE, true);
 	return true;
 }
 
@@ -213,10 +211,10 @@ hand_over(struct persist_lcore *l)
 			outdated_aof_note_load(l, load->keys);
 	}
 	for (unsigned i = 0; i < node->group->count; i++)
-		persist_count_changes(node->members[i],
-				      keyspace_counters(server_keys(node->members[i]->server)));
+		persist_count_changes(node->by_server[i],
+				      keyspace_counters(server_keys(node->by_server[i]->server)));
 	node->file.changes_saved = rdb_file_changes(node);
-	atomic_fetch_and(&node->group->closed, ~(uint32_t)GROUP_LOADING);
+	stops_set(node->group, STOP_LOADING_FILE, false);
 }
 
 /* If another node may have the keys, a node with a damaged file starts empty and awaits a sync. */
@@ -265,7 +263,7 @@ rdb_load_feed_expired(struct persist_lcore *l)
 		tree_next(&at);
 		feed_delete(l->server, tree_item(&at).name);
 	}
-	collection_destroy(l->node->members[0]->allocator, names);
+	collection_destroy(l->node->by_server[0]->allocator, names);
 	l->node->load.expired_names = NULL;
 	return true;
 }
@@ -303,7 +301,7 @@ bool
 rdb_load_wants_barrier(const struct persist_lcore *l)
 {
 	const struct persist *node = l->node;
-	if (l->self != 1 || !node->load.under_way || rdb_load_pauses(l))
+	if (!node->load.under_way || rdb_load_pauses(l))
 		return false;
 	return node->load.aof != NULL ? aof_load_has_step(l)
 				      : file_pieces_next(&node->pieces) != NULL;
@@ -328,15 +326,13 @@ static void
 allow_keys(const struct server_group *group, enum overdraw overdraws)
 {
 	for (unsigned i = 0; i < group->count; i++)
-		allocator_allow(server_data_allocator(group->members[i]), overdraws);
+		allocator_allow(server_data_allocator(group->servers[i]), overdraws);
 }
 
 /* The keys of a node that was full may take a little more memory when they are loaded. */
 void
 rdb_load_act(struct persist_lcore *first)
 {
-	if (!rdb_load_wants_barrier(first))
-		return;
 	enum overdraw before = server_data_allocator(first->server)->overdraws;
 	allow_keys(first->node->group, OVERDRAW_RESERVE);
 	if (first->node->load.aof != NULL)

@@ -56,16 +56,14 @@ struct rdb_load {
  * load.error says why. If load.under_way is set, the caller may then set the options of load.keys.
  * first is data lcore 1. */
 bool rdb_load_open(struct persist_lcore *first);
-/* Call this each turn of data lcore 1. Returns true if there was work. */
+/* The background job (background.h). Its act loads the piece that has been read. */
 bool rdb_load_turn(struct persist_lcore *first);
-/* True: the next piece has been read; rdb_load_act() loads it, inside a barrier. */
+uint64_t rdb_load_next_at(const struct persist_lcore *first);
 bool rdb_load_wants_barrier(const struct persist_lcore *l);
 void rdb_load_act(struct persist_lcore *first);
 /* Feeds a DEL for each key that was left out as expired. Call it inside a barrier, after the new
  * history has begun. Returns whether there was such a key. */
 bool rdb_load_feed_expired(struct persist_lcore *l);
-/* Returns when key-load-delay lets the load go on; UINT64_MAX if it does not wait. */
-uint64_t rdb_load_next_at(const struct persist_lcore *first);
 /* These apply key-load-delay to any load, also to that of a full sync. The first works as
  * rdb_keys_read(), but returns early once the second says that the load has to pause. */
 enum rdb_keys_refusal rdb_load_read(struct persist_lcore *first, struct rdb_keys *keys,

@@ -152,11 +152,10 @@ major_len(struct span version)
 }
 
 bool
-replica_option(struct repl_lcore *l, struct client *client, struct span name, struct span value)
+replica_option(struct repl_lcore *, struct client *client, struct span name, struct span value)
 {
 	int64_t number;
 	struct session *session = &client->session;
-	(void)l;
 	conn_set_prompt(client->conn); /* a cut may come during the handshake */
 	if (span_is(name, "version") && number_parse(value.at, major_len(value), &number) &&
 	    number >= 0 && number <= UINT8_MAX)
@@ -219,6 +218,7 @@ entry_publish(struct replica *r)
 	char host[REPLICA_HOST_MAX] = "";
 	atomic_store(&e->why, CUT_COUNT);
 	atomic_store(&e->synced, 0);
+	atomic_store(&e->offers, r->terms.offers);
 	atomic_store(&e->lacks_stream_state, false);
 	atomic_store(&e->version, client->session.replica_version);
 	atomic_store(&e->port, client->session.replica_port);
@@ -399,7 +399,7 @@ can_begin_full(const struct repl_lcore *l, const struct replica *r)
 {
 	const struct repl *repl = l->node;
 	return !snapshot_is_under_way(&repl->persist->snapshot) && !send_file_is_writing(l) &&
-	       (repl->role == REPL_PRIMARY || repl->backlog) &&
+	       (!node_follows(repl->group) || repl->backlog) &&
 	       (!replica_can_share(r) || has_gathered(l, r));
 }
 
@@ -423,7 +423,7 @@ static void
 take_over(struct repl_lcore *l, struct replica *r)
 {
 	r->terms.takes_over = false;
-	if (repl_role_shown(l->node) == REPL_PRIMARY)
+	if (!node_shows_replica(l->node->group))
 		return;
 	repl_set_primary(l, SPAN(""), 0);
 	notes_add(l->notes, NOTE_NOTICE, "MASTER MODE enabled (failover request from 'addr=%s')",
@@ -446,7 +446,9 @@ replica_act(struct repl_lcore *l)
 	if (!repl_facts_role_is_settled(l->node->facts))
 		return;
 	for (struct replica *r = l->replicas; r != NULL; r = r->next)
-		if (state_of(r) == REPLICA_ASKED && names_another_epoch(l->node, r))
+		if (state_of(r) == REPLICA_ASKED &&
+		    (names_another_epoch(l->node, r) ||
+		     (r->terms.is_our_primary && l->node->group->has_own_changes)))
 			replica_cut_off(l, r, CUT_HISTORY);
 	for (struct replica *r = l->replicas; r != NULL; r = r->next)
 		if (state_of(r) == REPLICA_ASKED)

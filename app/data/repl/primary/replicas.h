@@ -20,7 +20,7 @@ struct repl;
 struct repl_lcore;
 struct session;
 
-enum replica_state {
+enum replica_state : uint8_t {
 	REPLICA_FREE,
 	/* PSYNC came; waits for a barrier, for others that want a snapshot, or for its turn. */
 	REPLICA_ASKED,
@@ -45,12 +45,13 @@ enum replica_cut {
 /* What all lcores may know of a replica. Written by the lcore that sends to
  * it: number first, state last. */
 struct replica_entry {
-	alignas(64) _Atomic uint8_t state; /* enum replica_state */
+	alignas(64) _Atomic enum replica_state state;
 	_Atomic bool taken; /* some lcore has this place, though the state may be free already */
 	/* If it is free: enum replica_cut; CUT_COUNT: the replica has disconnected. */
 	_Atomic uint8_t why;
 	_Atomic uint8_t version;         /* REPLCONF version: its major number; 0: not sent */
 	_Atomic bool in_mode;            /* its ACKs may commit (commit.h) */
+	_Atomic bool offers;             /* replica_terms.offers */
 	_Atomic bool lacks_stream_state; /* snapshot_omits_stream_state() when its sync began */
 	_Atomic uint16_t port;           /* REPLCONF listening-port */
 	_Atomic uint32_t number;         /* how many replicas have had this entry */
@@ -84,6 +85,8 @@ replica_state_name(enum replica_state state)
 
 struct replica_terms {   /* what follows the offset in PSYNC */
 	bool takes_over; /* this node becomes a primary first (failover.h) */
+	/* It would give its data back after our crash; it is taking its own back (recall.h). */
+	bool offers, is_our_primary;
 	/* With in_mode, the replica uses sync-replication, and has promised this epoch. */
 	bool in_mode, eligible;
 	uint64_t epoch;

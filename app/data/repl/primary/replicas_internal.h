@@ -57,7 +57,7 @@ struct replica {
 static inline enum replica_state
 state_of(const struct replica *r)
 {
-	return (enum replica_state)atomic_load_explicit(&r->entry->state, memory_order_relaxed);
+	return atomic_load_explicit(&r->entry->state, memory_order_relaxed);
 }
 
 /* Sets or clears the replica's bit of server_group.good_replicas, as if it had that state. */
@@ -74,7 +74,9 @@ set_state(struct replica *r, enum replica_state state)
 		atomic_store(&r->entry->in_mode, false);
 	else if (state_of(r) == REPLICA_ASKED && r->terms.in_mode)
 		commit_accept(r->lcore->node, r->entry, &r->terms);
-	atomic_store_explicit(&r->entry->state, (uint8_t)state, memory_order_release);
+	atomic_store_explicit(&r->entry->state, state, memory_order_release);
+	if (r->terms.offers)
+		recall_note_change(r->lcore->node);
 }
 
 /* Makes the stream keep everything from this offset on for the replica. */
@@ -96,12 +98,12 @@ add(char *line, size_t len, const void *bytes, size_t more)
 static inline bool
 replica_can_share(const struct replica *r)
 {
-	return r->capa_eof && !r->plain && !r->without_keys;
+	return r->capa_eof && !r->plain && !r->without_keys && !r->terms.is_our_primary;
 }
 
 /* Queues bytes on the replica's connection. Returns false if there is no mbuf; a part of them may
  * be queued then. */
-bool replica_send(struct replica *r, const void *bytes, size_t len);
+[[nodiscard]] bool replica_send(struct replica *r, const void *bytes, size_t len);
 /* Ends its connection. */
 void replica_end(struct repl_lcore *l, struct replica *r);
 /* Ends its connection, so that it comes back with PSYNC and begins anew. */

@@ -1,4 +1,4 @@
-/* app/data/repl/primary/retention.c - a table of absent members, each with a bit in
+/* app/data/repl/primary/retention.c - a table of absent replicas, each with a bit in
  * stream.awaited. An lcore owns a place from the exchange of its until_us to the next store. */
 #include "app/data/repl/primary/retention.h"
 
@@ -9,7 +9,6 @@
 #include "app/db/exec/info_fields.h"
 #include "app/db/exec/memory.h"
 #include "proto/base/crc64.h"
-#include "proto/base/elapsed.h"
 
 #define ABSENT_S       600u /* enough for a host to boot, and to load tens of gigabytes */
 #define CHANGING       UINT64_MAX
@@ -62,13 +61,13 @@ renew_budget(struct repl_lcore *l)
 	if (retention_has_own_limit(l))
 		means.output_limit = hard != 0 ? hard : UINT64_MAX;
 	struct stream_budget budget = stream_budget_of(&means);
-	atomic_store(&repl->retention.limit, (uint8_t)budget.connected.limit);
+	atomic_store(&repl->retention.limit, budget.connected.limit);
 	atomic_store(&repl->retention.budget, budget.connected.bytes);
-	atomic_store(&repl->retention.absent_limit, (uint8_t)budget.absent.limit);
+	atomic_store(&repl->retention.absent_limit, budget.absent.limit);
 	atomic_store(&repl->stream.extended, budget.absent.bytes);
 }
 
-/* ---- absent members ---- */
+/* ---- absent replicas ---- */
 
 static uint64_t
 hash_address(const char *host, uint16_t port)
@@ -83,7 +82,7 @@ address_of(const struct replica_entry *e)
 	return hash_address(replica_entry_host(e, host), atomic_load(&e->port));
 }
 
-/* A member of a cluster may return with another address. */
+/* A node of a cluster may return with another address. */
 static bool
 is_same(const struct replica_entry *e, uint64_t address, uint32_t peer)
 {
@@ -97,7 +96,7 @@ await(struct repl_lcore *l, uint64_t address, uint32_t peer, uint64_t offset)
 	if (!l->node->backlog || atomic_load(&stream->backlog) < REPL_BACKLOG_MIN)
 		return;
 	for (unsigned i = 0; i < RETENTION_ABSENT_MAX; i++) {
-		struct absent_member *m = &l->node->retention.absent[i];
+		struct absent_replica *m = &l->node->retention.absent[i];
 		uint64_t unused = 0;
 		if (!atomic_compare_exchange_strong(&m->until_us, &unused, CHANGING))
 			continue;
@@ -115,7 +114,7 @@ await(struct repl_lcore *l, uint64_t address, uint32_t peer, uint64_t offset)
 static bool
 forget(struct repl *repl, unsigned i, uint64_t until_us)
 {
-	struct absent_member *m = &repl->retention.absent[i];
+	struct absent_replica *m = &repl->retention.absent[i];
 	if (until_us == 0 || until_us == CHANGING ||
 	    !atomic_compare_exchange_strong(&m->until_us, &until_us, CHANGING))
 		return false;
@@ -144,7 +143,7 @@ void
 retention_welcome(struct repl_lcore *l, const struct replica_entry *entry)
 {
 	for (unsigned i = 0; i < RETENTION_ABSENT_MAX; i++) {
-		const struct absent_member *m = &l->node->retention.absent[i];
+		const struct absent_replica *m = &l->node->retention.absent[i];
 		uint64_t until_us = atomic_load(&m->until_us);
 		if (is_same(entry, atomic_load(&m->address), atomic_load(&m->peer)))
 			forget(l->node, i, until_us);
@@ -158,7 +157,7 @@ retention_await_primary(struct repl_lcore *l)
 	const struct role_change *old = &repl->applied;
 	char text[ADDRESS_TEXT_MAX];
 	struct peer peer;
-	if (repl->role != REPL_REPLICA || old->host[0] == '\0')
+	if (!node_follows(repl->group) || old->host[0] == '\0')
 		return;
 	struct span id = {(const uint8_t *)&old->id, sizeof(old->id)};
 	await(l, hash_address(address_text(repl->primary_address, text), old->port),
@@ -177,7 +176,7 @@ static void
 give_up_if_due(struct repl_lcore *l, unsigned i)
 {
 	struct repl *repl = l->node;
-	const struct absent_member *m = &repl->retention.absent[i];
+	const struct absent_replica *m = &repl->retention.absent[i];
 	uint64_t until_us = atomic_load(&m->until_us), position = atomic_load(&m->position);
 	if (!repl->backlog || position < atomic_load(&repl->stream.first))
 		forget(repl, i, until_us); /* its history has ended */

@@ -4,9 +4,9 @@
  *     a replica's link ends, or this node replaces its primary --> absent --> its next PSYNC
  *                                                                         --> given up
  *
- * - While a member is absent, the backlog grows up to the budget. Its file may end before the last
- *   byte that it was sent, so nothing is dropped that the backlog had when it left.
- * - A member is given up when the stream no longer reaches back to where it left, or after 10
+ * - While a replica is absent, the backlog grows up to the budget. Its file may end before the
+ *   last byte that it was sent, so nothing is dropped that the backlog had when it left.
+ * - A replica is given up when the stream no longer reaches back to where it left, or after 10
  *   minutes. One that is not recognised at its return costs memory only until then.
  * - Nothing is kept if repl-backlog-size is below its default, since that asks for little memory.
  * Any data lcore may call these functions.
@@ -24,7 +24,7 @@ struct repl_lcore;
 struct replica_entry;
 struct text;
 
-struct absent_member {
+struct absent_replica {
 	/* When it is given up. 0: the place is free; UINT64_MAX: an lcore is changing it. */
 	_Atomic uint64_t until_us;
 	_Atomic uint64_t position; /* in the stream: it has nothing beyond this */
@@ -35,14 +35,14 @@ struct absent_member {
 struct retention {
 	/* The control lcore writes these fields of struct stream_means. */
 	_Atomic uint64_t room, room_with_swap, keys_growth;
-	_Atomic uint64_t budget;             /* bytes */
-	_Atomic uint8_t limit, absent_limit; /* enum stream_limit */
-	struct absent_member absent[RETENTION_ABSENT_MAX];
+	_Atomic uint64_t budget; /* bytes */
+	_Atomic enum stream_limit limit, absent_limit;
+	struct absent_replica absent[RETENTION_ABSENT_MAX];
 };
 
 /* Call this before the lcores run, when the stream has been set up. */
 void retention_init(struct repl *repl);
-/* Renews the budget, and gives members up. Call it ten times a second, and after CONFIG SET. */
+/* Renews the budget, and gives replicas up. Call it ten times a second, and after CONFIG SET. */
 void retention_watch(struct repl_lcore *l);
 /* Returns whether the output limit of replicas differs from that of stock's redis.conf. */
 bool retention_has_own_limit(const struct repl_lcore *l);

@@ -114,7 +114,8 @@ bool
 send_file_prepare(struct repl_lcore *l, const struct replica *first)
 {
 	if ((server_config(l->server)->repl_diskless_sync && first->capa_eof) ||
-	    first->without_keys || atomic_exchange(&l->node->sync_file_failed, false) ||
+	    first->without_keys || first->terms.is_our_primary ||
+	    atomic_exchange(&l->node->sync_file_failed, false) ||
 	    (l->file_sender == NULL && !open_sender(l)))
 		return false;
 	struct file_sender *s = l->file_sender;

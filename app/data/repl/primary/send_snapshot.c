@@ -212,7 +212,7 @@ static const char *
 obstacle_to_ttls(const struct repl_lcore *l)
 {
 	uint64_t exceeded_us = atomic_load(&l->node->persist->snapshot.ttls_exceeded_us);
-	if (l->node->role == REPL_REPLICA)
+	if (node_follows(l->node->group))
 		return "a replica cannot send them as commands: sync from the primary";
 	if (exceeded_us != 0 && elapsed(exceeded_us, l->now_us) < TTLS_RETRY_US)
 		return "as commands they exceed 75% of the replicas' output limit: raise "
@@ -232,7 +232,7 @@ replica_refuse_full(struct repl_lcore *l, struct replica *r)
 			   "-NOMASTERLINK Hash fields have TTLs, and %s. If all replicas run Redis "
 			   "7.4 or later, set rdb-field-ttl-format to redis\r\n",
 			   obstacle);
-	replica_send(r, line, (size_t)len);
+	(void)replica_send(r, line, (size_t)len); /* the link ends anyway */
 	replica_cut_off(l, r, CUT_SNAPSHOT);
 	return true;
 }
@@ -249,7 +249,7 @@ replica_begin_full(struct repl_lcore *l, struct replica *first)
 	 * has no data. And after a time without a backlog, a file with older keys may have this
 	 * offset. */
 	if (repl->slots != NULL && (begins_backlog || stream_end(&repl->stream) == 0) &&
-	    repl->role == REPL_PRIMARY && !repl_writes_paused(l)) { /* a pause fixes the offset */
+	    server_allows(l->server, ACTION_APPEND)) {
 		repl_owe_select(repl);
 		repl_feed_select(l);
 	}
@@ -267,7 +267,7 @@ replica_begin_full(struct repl_lcore *l, struct replica *first)
 			send_header(l, r, header);
 	}
 	/* As in Redis, SELECT comes before the next write. */
-	if (repl->role == REPL_PRIMARY)
+	if (!node_follows(repl->group))
 		repl_owe_select(repl);
 	else
 		atomic_store(&repl->select_due, false);

@@ -35,7 +35,7 @@ static bool
 cut_off_if_lacking(struct repl_lcore *l, struct replica *r)
 {
 	struct repl *repl = l->node;
-	if (repl->role == REPL_PRIMARY || (r->client->session.replica_capa & CAPA_ANY_RDB) ||
+	if (!node_follows(repl->group) || (r->client->session.replica_capa & CAPA_ANY_RDB) ||
 	    !repl_splits(l) || !psync_would_discard(repl, r->sent, r->lacks))
 		return false;
 	uint64_t timeout_us = server_config(l->server)->repl_timeout_s * UINT64_C(1000000);

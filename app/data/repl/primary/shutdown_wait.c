@@ -2,6 +2,8 @@
  * one. */
 #include "app/data/repl/primary/shutdown_wait.h"
 
+#include <stdcountof.h>
+
 #include "app/data/repl/repl.h"
 #include "app/db/exec/feed.h"
 
@@ -24,7 +26,7 @@ shutdown_wait_begin(void *repl_lcore)
 	repl_flush_all(repl);
 	/* A successor must acknowledge something new. One that is frozen would obey much later,
 	 * when this node has taken writes again. */
-	if (atomic_load(&repl->group->hands_over) &&
+	if (group_has(repl->group, STOP_HANDOVER) &&
 	    server_now_us(first->server) < repl->persist->shutdown.until_us)
 		repl_ask_acks(first);
 	repl->shutdown_wait = (struct shutdown_wait){.offset = stream_end(&repl->stream)};
@@ -64,14 +66,14 @@ caught_up(const struct repl *repl)
 static bool
 needs_successor(const struct repl *repl)
 {
-	return atomic_load(&repl->group->hands_over) && !repl->shutdown_wait.has_named &&
-	       repl->role == REPL_PRIMARY;
+	return group_has(repl->group, STOP_HANDOVER) && !repl->shutdown_wait.has_named &&
+	       !node_follows(repl->group);
 }
 
 bool
 shutdown_wait_wants_barrier(const struct repl_lcore *l)
 {
-	return l->self == 1 && l->node->shutdown_wait.searches &&
+	return l->node->shutdown_wait.searches &&
 	       l->node->persist->shutdown.state == SHUTDOWN_WAITING;
 }
 
@@ -82,8 +84,6 @@ shutdown_wait_act(struct repl_lcore *l)
 {
 	struct repl *repl = l->node;
 	struct shutdown_wait *wait = &repl->shutdown_wait;
-	if (!shutdown_wait_wants_barrier(l))
-		return;
 	wait->searches = false;
 	wait->examined = caught_up(repl);
 	const char *id = needs_successor(repl)
@@ -96,7 +96,7 @@ shutdown_wait_act(struct repl_lcore *l)
 	commit_give_up_lease(l);
 	struct span ask[] = {SPAN("CLUSTER"), SPAN("FAILOVER"), SPAN("FORCE"), SPAN("REPLICAID"),
 			     span_of(id)};
-	feed_command(l->server, ask, sizeof(ask) / sizeof(ask[0]));
+	feed_command(l->server, ask, countof(ask));
 	repl_flush(l);
 	wait->offset = stream_end(&repl->stream);
 	notes_add(l->notes, NOTE_NOTICE, "Perform auto failover to replica %s on shutdown.", id);

@@ -23,6 +23,6 @@ struct shutdown_wait {
 /* persist_hooks.shutdown_begins and persist_hooks.replicas_are_done. */
 void shutdown_wait_begin(void *repl_lcore);
 bool shutdown_wait_is_over(void *repl_lcore);
-/* Returns whether shutdown_wait_act() has work for this lcore, inside a barrier. */
+/* The background job (background.h). Its act looks for a successor. */
 bool shutdown_wait_wants_barrier(const struct repl_lcore *l);
 void shutdown_wait_act(struct repl_lcore *l);

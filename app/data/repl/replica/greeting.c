@@ -28,7 +28,7 @@ set_greeting(struct primary_link *s, enum greeting greeting)
 }
 
 /* An id under which nothing has been written, such as that of a restarted primary, may be unknown
- * to the member that has taken over. The id before it names the same data. */
+ * to the node that has taken over. The id before it names the same data. */
 static struct span
 id_to_continue(const struct repl_lcore *l)
 {
@@ -47,12 +47,12 @@ ask_sync(struct repl_lcore *l)
 	size_t n = number_format_unsigned(stream_end(&repl->stream) + 1, text);
 	text[n] = '\0';
 	const struct link_promise *promise = &l->primary_link->promise;
-	char epoch[NUMBER_SIZE_MAX];
+	char last[NUMBER_SIZE_MAX];
 	struct span words[] = {SPAN("PSYNC"),
 			       id_to_continue(l),
 			       span_of(text),
 			       SPAN("FAILOVER"),
-			       {(uint8_t *)epoch, number_format_unsigned(promise->epoch, epoch)}};
+			       {(uint8_t *)last, number_format_unsigned(promise->epoch, last)}};
 	sync_set_state(l->primary_link, SYNC_ASKING);
 	if (!sync_may_continue(repl)) {
 		notes_add(l->notes, NOTE_NOTICE,
@@ -63,6 +63,11 @@ ask_sync(struct repl_lcore *l)
 		notes_add(l->notes, NOTE_NOTICE,
 			  "Trying a partial resynchronization (request %.*s:%s).", REPL_ID_LEN,
 			  (const char *)words[1].at, text);
+	}
+	if (give_back_is_possible(l)) {
+		words[3] = SPAN("RECALL");
+		words[4].len = number_format_unsigned(keyspace_count(server_keys(l->server)), last);
+		return say(l, words, 5);
 	}
 	if (!promise->in_mode)
 		return say(l, words, repl->failover.state == FAILOVER_IN_PROGRESS ? 4 : 3);

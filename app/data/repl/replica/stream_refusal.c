@@ -2,6 +2,7 @@
  * lcores share without a lock. */
 #include "app/data/repl/replica/stream_refusal.h"
 
+#include <stdcountof.h>
 #include <string.h>
 
 #include "app/db/exec/replay/applier.h"
@@ -18,7 +19,7 @@ lies_in_the_keys(const char *error)
 		"ERR increment",       "ERR decrement would overflow",
 		"ERR resulting score",
 	};
-	for (size_t i = 0; i < sizeof(errors) / sizeof(errors[0]); i++)
+	for (size_t i = 0; i < countof(errors); i++)
 		if (strncmp(error, errors[i], strlen(errors[i])) == 0)
 			return true;
 	return false;

@@ -45,6 +45,7 @@ sync_create(struct repl_lcore *l)
 {
 	l->primary_link = l->node->link;
 	memset(l->primary_link, 0, sizeof(*l->primary_link));
+	l->primary_link->recalls = l->node->recall.state == RECALL_WAITING;
 	sync_apply_begin(l);
 }
 
@@ -69,6 +70,8 @@ retry_after_us(struct repl_lcore *l, enum sync_end reason)
 	bool whole = s->state == SYNC_LOADING || (s->state == SYNC_STREAMING && !l->node->backlog);
 	if (s->disk_failed)
 		return DISK_RETRY_US;
+	if (s->retries_soon)
+		return QUICK_RETRY_US;
 	/* Every new epoch ends the links of a set, and replies wait until one is back. */
 	s->quick_retries = s->state == SYNC_STREAMING ? 0 : s->quick_retries;
 	uint64_t quick_us = (uint64_t)QUICK_RETRY_US << s->quick_retries;
@@ -138,7 +141,7 @@ sync_hang_up(struct repl_lcore *l, enum sync_end reason)
 			rdb_keys_free(&s->keys);
 			repl_change_mode(l->node, 0, SLOT_MODE_LOADING);
 		}
-		atomic_store(&l->node->group->loads_async, false);
+		stops_set(l->node->group, STOP_SWAP, false);
 	}
 	l->node->group->primary = NULL;
 	sync_apply_begin(l);
@@ -150,6 +153,7 @@ sync_hang_up(struct repl_lcore *l, enum sync_end reason)
 		dataset_refuse(&l->node->dataset);
 	sync_set_state(s, SYNC_IDLE);
 	s->ends = SYNC_END_NONE;
+	s->retries_soon = false;
 	s->has_rest = s->file_begun = s->file_complete = s->disk_failed = s->refused = false;
 	note_end(l, reason, LINK_OK);
 	/* Data begins to age when the link ends, though the primary may have been silent before
@@ -259,8 +263,8 @@ sync_tell_applying(const struct repl_lcore *l)
 	struct primary_link *s = l->primary_link;
 	if (s != NULL && s->state == SYNC_STREAMING && s->promise.in_mode &&
 	    s->applier.in_transaction)
-		link_send(&s->link, SPAN("*5\r\n$8\r\nREPLCONF\r\n$3\r\nACK\r\n$1\r\n0\r\n"
-					 "$8\r\nAPPLYING\r\n$1\r\n1\r\n"));
+		(void)link_send(&s->link, SPAN("*5\r\n$8\r\nREPLCONF\r\n$3\r\nACK\r\n$1\r\n0\r\n"
+					       "$8\r\nAPPLYING\r\n$1\r\n1\r\n"));
 }
 
 /* Sends an empty line, which is no command, while the primary sends its snapshot: it shows that
@@ -350,7 +354,7 @@ continue_history(struct repl_lcore *l, struct span id)
 	sync_introduce(l);
 	s->ack_at_us = l->now_us;
 	s->began_at = stream_end(&repl->stream);
-	s->term_start = repl_term_start(repl);
+	s->generation_start = repl_generation_start(repl);
 	s->fresh_before_us = repl->dataset.fresh_us;
 	repl_change_mode(repl, SLOT_MODE_LINK_UP, SLOT_MODE_LOADING);
 	dataset_stream(&repl->dataset, l->now_us);
@@ -362,8 +366,13 @@ continue_history(struct repl_lcore *l, struct span id)
 static enum sync_end
 on_sync_answer(struct repl_lcore *l, enum primary_line line, const struct primary_values *values)
 {
+	bool accepts = line == PRIMARY_FULLRESYNC || line == PRIMARY_CONTINUE;
 	if (line != PRIMARY_MORE && line != PRIMARY_ALIVE)
-		failover_answered(l, line == PRIMARY_FULLRESYNC || line == PRIMARY_CONTINUE);
+		failover_answered(l, accepts);
+	if (accepts && l->primary_link->recalls &&
+	    !recall_accepts(l->node, values, line == PRIMARY_FULLRESYNC))
+		return SYNC_END_NO_HISTORY;
+	l->primary_link->retries_soon = span_equal(values->text, SPAN("-" RECALL_AGAIN));
 	switch (line) {
 	case PRIMARY_MORE:
 	case PRIMARY_ALIVE:
@@ -375,6 +384,9 @@ on_sync_answer(struct repl_lcore *l, enum primary_line line, const struct primar
 		if (!sync_may_continue(l->node))
 			return SYNC_END_OTHER_HISTORY;
 		return continue_history(l, values->id);
+	case PRIMARY_RECALL:
+		give_back_begin(l, values);
+		break;
 	case PRIMARY_BAD_HISTORY:
 		return SYNC_END_NO_HISTORY;
 	case PRIMARY_OK:
@@ -564,11 +576,10 @@ sync_catch_up(struct repl_lcore *l, bool other_shard)
 /* ---- time and connection ---- */
 
 static void
-on_event(struct link *link, uint8_t events, uint64_t now_us)
+on_event(struct link *link, uint8_t events, uint64_t)
 {
 	struct repl_lcore *l = link->owner;
 	struct primary_link *s = l->primary_link;
-	(void)now_us;
 	if (link->peer_done)
 		s->ends = SYNC_END_CLOSED;
 	bool closed = (events & CONN_PEER_DONE) ||
@@ -588,6 +599,21 @@ on_event(struct link *link, uint8_t events, uint64_t now_us)
 	end_if_used_up(l);
 }
 
+void
+sync_adopt(struct repl_lcore *l, struct conn *conn)
+{
+	struct primary_link *s = l->primary_link;
+	s->link = (struct link){.conn = conn, .on_event = on_event, .owner = l, .connected = true};
+	conn_head(conn)->user = &s->link;
+	conn_head(conn)->is_link = true;
+	conn_set_replicates(conn);
+	l->node->primary_address = conn_head(conn)->remote_address;
+	sync_apply_begin(l);
+	sync_set_state(s, SYNC_ASKING);
+	s->heard_at_us = l->now_us;
+	s->streams_since_us = 0;
+}
+
 /* Our primary's name is resolved anew for each attempt. */
 static void
 connect_again(struct repl_lcore *l)
@@ -596,7 +622,7 @@ connect_again(struct repl_lcore *l)
 	struct repl *repl = l->node;
 	/* A node that is shutting down starts no sync, which could delete the keys that it
 	 * saves. */
-	if (group_has_handed_over(repl->group) || is_past_last_write(l)) {
+	if (group_has(repl->group, STOP_HANDED_OVER) || is_past_last_write(l) || s->recalls) {
 		s->retry_at_us = l->now_us + REPL_RETRY_US;
 		return;
 	}
@@ -681,7 +707,7 @@ run_link(struct repl_lcore *l)
 		file_pieces_read_ahead(&l->node->persist->pieces);
 	bool killed = (s->applier.session.flags & SESSION_CLOSE_NOW) != 0;
 	uint64_t before = s->reader.offset;
-	bool applies = s->state == SYNC_STREAMING && !l->disk_is_behind;
+	bool applies = s->state == SYNC_STREAMING && server_allows(l->server, ACTION_APPLY);
 	bool may_begin = applies && !killed && !s->applier.needs_barrier && has_commands(s);
 	if (may_begin || batch_is_open(&s->batch))
 		reason = apply_stream(l);
@@ -728,12 +754,13 @@ run_link(struct repl_lcore *l)
 }
 
 static void
-show_term_if_reached(struct repl_lcore *l)
+show_generation_if_reached(struct repl_lcore *l)
 {
 	struct primary_link *s = l->primary_link;
-	if (s == NULL || s->term_start == 0 || stream_end(&l->node->stream) < s->term_start)
+	if (s == NULL || s->generation_start == 0 ||
+	    stream_end(&l->node->stream) < s->generation_start)
 		return;
-	s->term_start = 0;
+	s->generation_start = 0;
 	repl_show_dataset(l->node);
 }
 
@@ -745,7 +772,7 @@ sync_turn(struct repl_lcore *l)
 		read_ahead(l);
 	bool has_applied = sync_apply_shares(l);
 	bool has_run = l->primary_link != NULL && run_link(l);
-	show_term_if_reached(l);
+	show_generation_if_reached(l);
 	return has_run || has_applied;
 }
 
@@ -776,5 +803,7 @@ sync_is_behind(const struct repl_lcore *l)
 	const struct primary_link *s = l->primary_link;
 	if (s == NULL)
 		return false;
-	return s->state == SYNC_STREAMING ? !l->disk_is_behind && has_commands(s) : sync_waits(l);
+	return s->state == SYNC_STREAMING
+		       ? server_allows(l->server, ACTION_APPLY) && has_commands(s)
+		       : sync_waits(l);
 }

@@ -214,14 +214,21 @@ check_piece(struct primary_link *s, const struct file_piece *piece)
 	return reason;
 }
 
-/* A primary that we have followed on this link has lost our history, as after a crash. With
- * sync-replication it has been checked for the acknowledged writes (promise.h). */
+/* A snapshot of another history may replace the last copy of our keys: if it has fewer than half as
+ * many, whoever sends it, or if the primary that we have followed on this link has lost ours. The
+ * keys of a shard that we have left are still there. With sync-replication the primary has been
+ * checked for the acknowledged writes (promise.h). A primary that takes its own history back has
+ * counted the keys before (recall.h). */
 static bool
 may_have_last_copy(const struct repl_lcore *l)
 {
 	const struct primary_link *s = l->primary_link;
-	return s->streams_since_us != 0 && memcmp(s->id, l->node->id, REPL_ID_LEN) != 0 &&
-	       !l->node->sync_repl.on && keyspace_count(server_keys(l->server)) > 0;
+	uint64_t held = keyspace_count(server_keys(l->server));
+	if (held == 0 || memcmp(s->id, l->node->id, REPL_ID_LEN) == 0 || l->node->sync_repl.on ||
+	    l->primary_link->recalls)
+		return false;
+	return s->streams_since_us != 0 ||
+	       (2 * s->keys.estimate.keys < held && dataset_is_whole(&l->node->dataset));
 }
 
 enum sync_end

@@ -51,7 +51,7 @@ replace_keys(struct repl_lcore *l, enum payload payload)
 		notes_add(l->notes, NOTE_NOTICE, "MASTER <-> REPLICA sync: Flushing old data");
 	if (s->on_disk || payload == PAYLOAD_DIRECT)
 		log_loading(l);
-	atomic_store(&repl->group->loads_async, false);
+	stops_set(repl->group, STOP_SWAP, false);
 	repl_change_mode(repl, SLOT_MODE_LOADING, 0);
 	promise_lose_data(repl);
 	promise_accepted(l);
@@ -60,6 +60,7 @@ replace_keys(struct repl_lcore *l, enum payload payload)
 	repl->backlog = false;
 	kept_file_withdraw(&repl->persist->kept);
 	repl_delete_data(repl);
+	atomic_store(&repl->group->has_own_changes, false);
 }
 
 void
@@ -94,7 +95,7 @@ begin_swap(struct repl_lcore *l)
 {
 	log_loading(l);
 	if (memcmp(l->primary_link->id, l->node->id, REPL_ID_LEN) == 0)
-		atomic_store(&l->node->group->loads_async, true);
+		stops_set(l->node->group, STOP_SWAP, true);
 	else
 		repl_change_mode(l->node, SLOT_MODE_LOADING, 0);
 }
@@ -107,6 +108,8 @@ begin_swap(struct repl_lcore *l)
  *     on-empty-db        the same, or directly if it is empty    directly
  *     swapdb             through a file in memory                directly
  *     flush-before-load  directly                                directly
+ *
+ * A primary that takes its data back always uses a file on disk.
  */
 static void
 begin_payload(struct repl_lcore *l, const struct primary_values *announced)
@@ -116,8 +119,10 @@ begin_payload(struct repl_lcore *l, const struct primary_values *announced)
 	if (s->by_mark)
 		memcpy(s->mark, announced->id.at, REPL_ID_LEN);
 	s->payload_size = announced->number;
-	enum diskless_load way = server_config(l->server)->repl_diskless_load;
-	bool has_keys = keyspace_count(server_keys(l->server)) > 0;
+	bool recalls = l->primary_link->recalls;
+	enum diskless_load way =
+		recalls ? DISKLESS_DISABLED : server_config(l->server)->repl_diskless_load;
+	bool has_keys = recalls || keyspace_count(server_keys(l->server)) > 0;
 	bool swaps = way == DISKLESS_SWAPDB;
 	s->on_disk = way == DISKLESS_DISABLED || (has_keys && way == DISKLESS_ON_EMPTY_DB);
 	bool keeps_old = (s->on_disk || swaps) && (has_keys || dataset_is_whole(&l->node->dataset));
@@ -154,6 +159,7 @@ await_payload(struct repl_lcore *l)
 		case PRIMARY_OK:
 		case PRIMARY_FULLRESYNC:
 		case PRIMARY_CONTINUE:
+		case PRIMARY_RECALL:
 		case PRIMARY_BAD_LINE:
 		case PRIMARY_BAD_HISTORY:
 		case PRIMARY_BAD_LENGTH:
@@ -186,21 +192,15 @@ sync_load_reason(enum rdb_keys_refusal refusal)
 	return SYNC_END_BAD_SNAPSHOT;
 }
 
-/* Only a complete copy ends the state of a node that has started without its files. */
-static void
-end_damage(struct repl *repl)
-{
-	repl->persist->load.is_damaged = false;
-	atomic_store(&repl->facts->files_damaged, false);
-	if (repl->slots == NULL)
-		repl_change_mode(repl, 0, SLOT_MODE_STALE_REFUSED);
-}
-
-static void
+static enum sync_end
 finish_loading(struct repl_lcore *l)
 {
 	struct primary_link *s = l->primary_link;
 	struct repl *repl = l->node;
+	/* Valkey does not send its open slots again, so a copy without them is incomplete. */
+	if (repl->slots != NULL && s->keys.open_slots.len > 0 &&
+	    !cluster_words_send(l->mailboxes, l->self, 0, &s->keys.open_slots, 1))
+		return SYNC_END_NO_MEMORY;
 	uint64_t base_size = sync_file_end(l);
 	repl->stream_db = s->keys.history.db > 0 ? s->keys.history.db : 0;
 	repl->persist->load.empty += s->keys.empty;
@@ -211,11 +211,10 @@ finish_loading(struct repl_lcore *l)
 	repl->backlog = true;
 	s->lacked_memory = false;
 	atomic_fetch_add_explicit(&repl->loads, 1, memory_order_relaxed);
-	if (repl->slots != NULL && s->keys.open_slots.len > 0)
-		cluster_words_send(l->mailboxes, l->self, 0, &s->keys.open_slots, 1);
 	rdb_keys_free(&s->keys);
 	stream_restart(&repl->stream, s->offset);
-	end_damage(repl);
+	repl->persist->load.is_damaged = false;
+	repl_set_damaged(repl, false); /* only a complete copy ends that */
 	promise_load_data(l);
 	if (base_size > 0)
 		aof_adopt(l->persist, base_size);
@@ -231,6 +230,7 @@ finish_loading(struct repl_lcore *l)
 	s->ack_again_until_us = l->now_us + REPL_ACK_US;
 	/* A diskless primary waits for it (RULES.md "A replica and its primary"). */
 	sync_acknowledge(l, s->offset);
+	return SYNC_END_NONE;
 }
 
 static enum sync_end
@@ -241,7 +241,7 @@ take_keys(struct repl_lcore *l, struct span *in)
 	 * both. */
 	unsigned release = rdb_keys_expected(&s->keys, in->len) + 1;
 	for (unsigned i = 0; i < l->node->lcores; i++)
-		keyspace_release_some(server_keys(l->node->group->members[i]), release);
+		keyspace_release_some(server_keys(l->node->group->servers[i]), release);
 	return sync_load_reason(rdb_load_read(l->persist, &s->keys, in));
 }
 
@@ -274,8 +274,7 @@ load_direct(struct repl_lcore *l)
 			return SYNC_END_WRONG_MARK;
 		s->reader.from += REPL_ID_LEN;
 	}
-	finish_loading(l);
-	return SYNC_END_NONE;
+	return finish_loading(l);
 }
 
 static enum sync_end
@@ -292,8 +291,7 @@ load_from_file(struct repl_lcore *l)
 	file_pieces_used(file, in.len);
 	if (reason != SYNC_END_NONE || !l->primary_link->keys.done)
 		return reason;
-	finish_loading(l);
-	return SYNC_END_NONE;
+	return finish_loading(l);
 }
 
 enum sync_end

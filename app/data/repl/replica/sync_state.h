@@ -36,6 +36,7 @@ enum greeting {
 struct primary_link {
 	enum sync_state state; /* written by sync_set_state() only */
 	struct link link;
+	bool recalls;       /* it never dials, and leads to a replica of ours (recall.h) */
 	enum sync_end ends; /* why the link ends when all that has come is used */
 	/* For sync_catch_up(): what had arrived when it began ends there in the stream. 0: it has
 	 * not begun. */
@@ -49,6 +50,7 @@ struct primary_link {
 	struct primary_modules modules;
 	uint64_t acknowledged;  /* the offset in our last ACK */
 	unsigned quick_retries; /* since the last stream, with sync-replication */
+	bool retries_soon;      /* the primary has answered with RECALL_AGAIN */
 	bool refused;           /* the link ends because of what the primary sent */
 	bool lacked_memory;     /* a link has ended for that reason since the last full sync */
 	unsigned failed_syncs;  /* full syncs in a row that were refused: the wait doubles */
@@ -65,9 +67,9 @@ struct primary_link {
 	enum payload payload;               /* written by sync_set_payload() only */
 	int64_t payload_size, payload_read; /* as struct sync_payload */
 	char tail[REPL_ID_LEN];             /* its last bytes so far */
-	bool on_disk;        /* the payload is written to a file in dir, and becomes the RDB file */
-	uint64_t term_start; /* repl_term_start(), until we have reached it; then 0 */
-	bool has_rest;       /* a direct load has paused with bytes left in the buffer */
+	bool on_disk; /* the payload is written to a file in dir, and becomes the RDB file */
+	uint64_t generation_start; /* repl_generation_start(), until we have reached it; then 0 */
+	bool has_rest;             /* a direct load has paused with bytes left in the buffer */
 	bool file_begun, file_complete, disk_failed;
 	struct rdb_keys keys;
 	/* A full sync broke off while it was loaded: the next barrier deletes what it has
@@ -99,6 +101,9 @@ sync_set_payload(struct primary_link *s, enum payload payload)
 	s->payload = payload;
 }
 
+/* For recall.h: gives the idle link the connection of a former client. It then awaits the answer to
+ * a PSYNC. */
+void sync_adopt(struct repl_lcore *l, struct conn *conn);
 /* Takes the next line out of the buffer. The spans in values point there, until more bytes are
  * received. */
 enum primary_line sync_take_line(struct primary_link *s, struct primary_values *values);

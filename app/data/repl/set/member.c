@@ -6,7 +6,6 @@
 #include "app/data/stream/peers.h"
 #include "app/db/cmd/scripts/functions.h"
 #include "app/db/exec/admit/sync_wait.h"
-#include "app/db/exec/node_role.h"
 #include "proto/base/elapsed.h"
 
 #define WATCH_US 10000 /* how often a state that ends with time is looked at */
@@ -22,9 +21,9 @@ has_data(struct server *server)
 	return functions_records_max(server_group(server)) > 0;
 }
 
-/* A new node has a shard id too, but that is no history until it has the slots. */
+/* A new node has a shard id too, but that is no set ID until it has the slots. */
 static struct node_id
-history_of(const struct peers *peers, const struct peer *me)
+set_id_of(const struct peers *peers, const struct peer *me)
 {
 	struct peer peer;
 	if (!me->is_primary)
@@ -44,12 +43,12 @@ set_member_report(const struct repl_lcore *l, struct set_report *report)
 	struct peer me = {.is_primary = true};
 	bool has_started = peers_get(repl->peers, 0, &me) &&
 			   atomic_load(&repl->facts->roles_taken) != 0 &&
-			   !(atomic_load(&repl->group->closed) & GROUP_LOADING);
+			   !group_has(repl->group, STOP_LOADING_FILE);
 	*report = (struct set_report){
 		.set = config->replica_set,
 		.state = set_state_of(repl->group),
 		.node = me.id,
-		.history = history_of(repl->peers, &me),
+		.set_id = set_id_of(repl->peers, &me),
 		.term = me.term,
 		.is_founding = is_founding,
 		.bus_port = config->cluster_announce_bus_port != 0
@@ -87,7 +86,7 @@ watch_replica(struct repl_lcore *l)
 {
 	struct set_member *m = &l->node->set;
 	uint32_t mode = group_mode(l->node->group);
-	if (node_role(mode) != ROLE_REPLICA || (mode & SLOT_MODE_SETTLED)) {
+	if (role_in(mode) != ROLE_REPLICA || (mode & SLOT_MODE_SETTLED)) {
 		m->follows_since_us = 0;
 	} else if (m->follows_since_us == 0) {
 		m->follows_since_us = l->now_us;
@@ -104,9 +103,9 @@ static void
 watch_primary(struct repl_lcore *l)
 {
 	struct set_member *m = &l->node->set;
-	uint32_t closed = atomic_load(&l->node->group->closed);
-	uint32_t stop = (closed & GROUP_NO_SYNC) + 1;
-	if (set_state_of(l->node->group) != SET_WAITING || (closed & GROUP_LOADING)) {
+	uint32_t stop = (stops_written(l->node->group) & STOP_NO_SYNC) + 1;
+	if (set_state_of(l->node->group) != SET_WAITING ||
+	    !server_allows(l->server, ACTION_USE_KEYS)) {
 		m->stopped_since_us = m->dismissed_for = 0;
 	} else if (m->stopped_since_us == 0) {
 		m->stopped_since_us = l->now_us;
@@ -125,15 +124,16 @@ is_in_charge(const struct repl_lcore *l)
 	return l->self == 1 && group_is_replica_set(l->node->group) && !l->node->set.has_stopped;
 }
 
-void
+bool
 set_member_turn(struct repl_lcore *l)
 {
 	if (!is_in_charge(l))
-		return;
+		return false;
 	watch_replica(l);
 	watch_primary(l);
 	survey_turn(l);
 	set_handover_turn(l);
+	return false;
 }
 
 uint64_t

@@ -7,9 +7,9 @@
  * - Rule "Catching up". Most clients of Sentinel never check the role of their server. So a node
  *   that has begun to follow serves no data for SET_CATCH_UP_US, and until its link is up. It
  *   dismisses its clients at the start and at the end of that time.
- * - Rule "Stranded primary". A primary that has been stopped for config_shard_wait_ms() dismisses
- *   its clients, because it may be cut off from a successor. It does so once for its writes, and
- *   once for its reads, so that an operator can work with it.
+ * - Rule "Stranded primary". A primary that is still stopped at sync_wait_deadline() dismisses its
+ *   clients, because it may be cut off from a successor. It does so once for its writes, and once
+ *   for its reads, so that an operator can work with it.
  */
 #pragma once
 #include "app/data/repl/set/handover.h"
@@ -28,13 +28,12 @@ struct set_member {
 	struct set_handover handover;
 	/* The rest is data lcore 1's. A time of 0 means that the state does not hold. */
 	uint64_t follows_since_us, stopped_since_us;
-	uint32_t
-		dismissed_for; /* in this stop: one more than its GROUP_NO_SYNC flags; 0: not yet */
-	bool has_stopped;      /* the node is about to end */
+	uint32_t dismissed_for; /* in this stop: 1 + its bits of STOP_NO_SYNC; 0: not yet */
+	bool has_stopped;       /* the node is about to end */
 };
 
 /* Any data lcore may call these. They do nothing outside a set. */
-void set_member_turn(struct repl_lcore *l);
+bool set_member_turn(struct repl_lcore *l);
 uint64_t set_member_next_at(const struct repl_lcore *l);
 void set_member_stop(struct repl_lcore *l);
 /* Appends the node's report to INFO replication. */

@@ -38,7 +38,7 @@ static const struct {
 		"the set exists, and joining it would delete this node's data. Stop this node, and "
 		"move its files away"},
 	[SET_WAIT_OTHER_INIT] = {"other_init", true, "has received CLUSTER INIT, and is founding the set"},
-	[SET_WAIT_ONE_HISTORY] = {"one_history", true,
+	[SET_WAIT_ONE_SET_ID] = {"one_history", true,
 		"has another history of the set, as after a second CLUSTER INIT. Stop the node with "
 		"the wrong one, and move its files away"},
 	[SET_WAIT_PRIMARY] = {"primary", true,
@@ -89,9 +89,9 @@ report_of(const struct set_survey *s, unsigned member)
 }
 
 static bool
-has_history(const struct set_report *report)
+has_set_id(const struct set_report *report)
 {
-	return report != NULL && !node_id_is_nobody(&report->history);
+	return report != NULL && !node_id_is_nobody(&report->set_id);
 }
 
 static bool
@@ -109,7 +109,7 @@ find_primary(const struct set_survey *s)
 	unsigned best = NOBODY;
 	for (unsigned i = 0; i < SET_MEMBERS; i++) {
 		const struct set_report *r = report_of(s, i);
-		if (r != &s->own && has_history(r) &&
+		if (r != &s->own && has_set_id(r) &&
 		    (r->state == SET_PRIMARY || r->state == SET_WAITING) &&
 		    (best == NOBODY || r->term > report_of(s, best)->term))
 			best = i;
@@ -133,15 +133,15 @@ is_listed_before(const struct set_survey *s, unsigned member, const struct node_
 static struct set_plan
 check_pairs(const struct set_survey *s)
 {
-	const struct set_report *first = has_history(&s->own) ? &s->own : NULL;
+	const struct set_report *first = has_set_id(&s->own) ? &s->own : NULL;
 	for (unsigned i = 0; i < SET_MEMBERS; i++) {
 		const struct set_report *r = report_of(s, i);
 		if (r != NULL && is_listed_before(s, i, &r->node))
 			return (struct set_plan){SET_WAIT_OWN_ID, i};
-		if (!has_history(r))
+		if (!has_set_id(r))
 			continue;
-		if (first != NULL && !node_id_equal(&first->history, &r->history))
-			return (struct set_plan){SET_WAIT_ONE_HISTORY, i};
+		if (first != NULL && !node_id_equal(&first->set_id, &r->set_id))
+			return (struct set_plan){SET_WAIT_ONE_SET_ID, i};
 		first = r;
 	}
 	return (struct set_plan){SET_WAIT_NONE, 0};
@@ -158,10 +158,10 @@ check_answer(const struct set_survey *s, unsigned member)
 }
 
 static enum set_wait
-check_history(const struct set_survey *s, unsigned member)
+check_set_id(const struct set_survey *s, unsigned member)
 {
 	const struct set_report *r = report_of(s, member);
-	if (r == &s->own || !has_history(r))
+	if (r == &s->own || !has_set_id(r))
 		return SET_WAIT_NONE;
 	return lists_us(s, r) ? SET_WAIT_PRIMARY : SET_WAIT_SAME_LIST;
 }
@@ -172,8 +172,8 @@ check_founder(const struct set_survey *s, unsigned member)
 	const struct set_report *r = report_of(s, member);
 	if (!replica_set_same_members(&r->set, &s->own.set))
 		return SET_WAIT_SAME_LIST;
-	if (has_history(r)) /* this node has met a primary, which is gone */
-		return SET_WAIT_ONE_HISTORY;
+	if (has_set_id(r)) /* this node has met a primary, which is gone */
+		return SET_WAIT_ONE_SET_ID;
 	if (r != &s->own && r->is_founding)
 		return SET_WAIT_OTHER_INIT;
 	if (r->state != SET_NEW)
@@ -205,7 +205,7 @@ plan_join(const struct set_survey *s, unsigned primary)
 static struct set_plan
 plan_founding(const struct set_survey *s)
 {
-	struct set_plan plan = check_each(s, check_history);
+	struct set_plan plan = check_each(s, check_set_id);
 	if (plan.wait == SET_WAIT_NONE)
 		plan = check_each(s, check_answer);
 	if (plan.wait == SET_WAIT_NONE)
@@ -213,11 +213,21 @@ plan_founding(const struct set_survey *s)
 	return plan.wait != SET_WAIT_NONE ? plan : (struct set_plan){SET_WAIT_INIT, 0};
 }
 
+/* A node recognises itself by its INFO, so an address that has refused INFO may be ours. */
+static struct set_plan
+plan_without_place(const struct set_survey *s)
+{
+	for (unsigned i = 0; i < SET_MEMBERS; i++)
+		if (s->listed[i].answer == ANSWER_REFUSED)
+			return (struct set_plan){SET_WAIT_LOGIN, i};
+	return (struct set_plan){SET_WAIT_OWN_ADDRESS, 0};
+}
+
 struct set_plan
 set_plan_new(const struct set_survey *survey)
 {
 	if (own_place(survey) == NOBODY)
-		return (struct set_plan){SET_WAIT_OWN_ADDRESS, 0};
+		return plan_without_place(survey);
 	struct set_plan plan = check_pairs(survey);
 	if (plan.wait != SET_WAIT_NONE)
 		return plan;
@@ -237,9 +247,9 @@ check_host(const struct set_survey *s, unsigned member)
 		return check_answer(s, member);
 	if (!lists_us(s, r))
 		return SET_WAIT_SAME_LIST;
-	if (!has_history(r))
+	if (!has_set_id(r))
 		return SET_WAIT_NONE;
-	return s->own.term > r->term && r->state != SET_WAITING ? SET_WAIT_ONE_HISTORY
+	return s->own.term > r->term && r->state != SET_WAITING ? SET_WAIT_ONE_SET_ID
 								: SET_WAIT_JOIN;
 }
 

@@ -9,7 +9,7 @@
  *   greater one, and otherwise asks again.
  * - Rule "Ask before MEET". A MEET merges two clusters for good, and one of them loses its slots.
  *   So a node meets only one that has its name and lists its address, and none at all while the
- *   listed nodes have two histories.
+ *   listed nodes have two set IDs.
  * - Rule "Joining deletes nothing". A new node that has keys or functions does not join.
  */
 #pragma once
@@ -51,7 +51,7 @@ enum set_wait {
 	SET_WAIT_EMPTY_NODE,
 	SET_WAIT_EMPTY_FOLDER,
 	SET_WAIT_OTHER_INIT,
-	SET_WAIT_ONE_HISTORY,
+	SET_WAIT_ONE_SET_ID,
 	SET_WAIT_PRIMARY,
 	SET_WAIT_JOIN,
 	SET_WAIT_COUNT,

@@ -20,7 +20,7 @@ id_text(const struct node_id *id, char text[NODE_ID_LEN + 1])
 void
 set_report_write(const struct set_report *report, struct text *out)
 {
-	char node[NODE_ID_LEN + 1], history[NODE_ID_LEN + 1], at[SET_MEMBERS][SET_ADDRESS_MAX];
+	char node[NODE_ID_LEN + 1], set_id[NODE_ID_LEN + 1], at[SET_MEMBERS][SET_ADDRESS_MAX];
 	const struct set_address *members = report->set.members;
 	const struct info_field fields[] = {
 		INFO_TEXT("replica_set_name", report->set.name),
@@ -28,7 +28,7 @@ set_report_write(const struct set_report *report, struct text *out)
 		INFO_TEXT("replica_set_member1", set_address_text(&members[1], at[1])),
 		INFO_TEXT("replica_set_member2", set_address_text(&members[2], at[2])),
 		INFO_TEXT("replica_set_state", set_state_name(report->state)),
-		INFO_TEXT("replica_set_id", id_text(&report->history, history)),
+		INFO_TEXT("replica_set_id", id_text(&report->set_id, set_id)),
 		INFO_NUMBER("replica_set_term", report->term),
 		INFO_NUMBER("replica_set_new_with_data", report->has_data),
 		INFO_NUMBER("replica_set_founding", report->is_founding),
@@ -83,7 +83,7 @@ set_report_read(struct set_report *report, const char *line)
 	else if (span_equal(name, SPAN("state")))
 		report->state = state_named(value);
 	else if (span_equal(name, SPAN("id")))
-		read_id(&report->history, value);
+		read_id(&report->set_id, value);
 	else if (span_equal(name, SPAN("term")))
 		field_number(value, INT64_MAX, &report->term);
 	else if (span_equal(name, SPAN("new_with_data")))

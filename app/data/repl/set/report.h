@@ -11,9 +11,8 @@ struct set_report { /* all zero: the server is in no set */
 	struct replica_set set;
 	enum set_state state;
 	struct node_id node;
-	struct node_id
-		history; /* the shard id that CLUSTER INIT has founded; nobody: none is known */
-	uint64_t term;   /* that it leads or follows */
+	struct node_id set_id; /* the shard id from CLUSTER INIT; nobody: none is known */
+	uint64_t term;         /* that it leads or follows */
 	uint16_t bus_port;
 	bool has_data;    /* with SET_NEW: keys or functions, which joining would delete */
 	bool is_founding; /* it has received CLUSTER INIT, and has not refused it */

@@ -102,7 +102,15 @@ answer_of(const struct set_report *report, const struct set_report *own)
 	return node_id_equal(&report->node, &own->node) ? ANSWER_OURSELVES : ANSWER_REPORT;
 }
 
-/* The only empty line of the replies is the end of INFO's. A busy server counts as silent. */
+/* These errors say nothing about our login, and count as no answer. */
+static bool
+is_busy(struct span error)
+{
+	return span_begins(error, SPAN("-BUSY")) || span_begins(error, SPAN("-LOADING")) ||
+	       span_begins(error, SPAN("-ERR max number of clients"));
+}
+
+/* The only empty line of the replies is the end of INFO's. */
 static enum question_stage
 read_answer(struct link *link, const struct set_report *own, struct set_finding *finding)
 {
@@ -113,7 +121,7 @@ read_answer(struct link *link, const struct set_report *own, struct set_finding 
 		return link->peer_done ? QUESTION_OVER : QUESTION_SENT;
 	if (*line == '\0')
 		finding->answer = answer_of(&finding->report, own);
-	else if (!span_begins(span_of(line), SPAN("-BUSY")))
+	else if (!is_busy(span_of(line)))
 		finding->answer = ANSWER_REFUSED;
 	return QUESTION_OVER;
 }

@@ -7,7 +7,7 @@
  *
  * Rule "The password waits for the bus". A new node trusts the addresses that its operator has
  * listed, as with CLUSTER MEET. A member does not, because a stranger may have got the address of a
- * node that is down. It asks only nodes that have just shown their ID on the bus.
+ * node that is down. It asks only nodes that have just proved their key on the bus.
  */
 #pragma once
 #include "app/data/repl/set/plan.h"

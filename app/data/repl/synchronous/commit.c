@@ -261,8 +261,9 @@ watch_stall(const struct repl_lcore *l)
 	struct repl *repl = l->node;
 	struct sync_repl *s = &repl->sync_repl;
 	struct commit *c = &s->commit;
-	bool sends = atomic_load(&s->hold.from) == MARK_NOT_HELD && !repl_writes_paused(l) &&
-		     !s->orders.gives_up_lease && !l->hangs;
+	bool sends = atomic_load(&s->hold.from) == MARK_NOT_HELD &&
+		     server_allows(l->server, ACTION_APPEND) && !s->orders.gives_up_lease &&
+		     !l->hangs;
 	if (s->record.roster.tiebreak.number != 0 && sends && committed(repl) == c->stalled_at &&
 	    (c->stalled_at < c->last_end || commit_linked(repl) == 0)) {
 		c->stalled_us += lease_us(l) / COMMIT_RENEWALS_MAX;
@@ -295,7 +296,8 @@ heartbeat(struct repl_lcore *l)
 			s->commit.kept_up_us[i] = l->now_us;
 	s->commit.looks_at_roster = true;
 	watch_stall(l);
-	if (has_links(repl) && !repl_writes_paused(l) && !s->orders.gives_up_lease && !l->hangs)
+	if (has_links(repl) && server_allows(l->server, ACTION_APPEND) &&
+	    !s->orders.gives_up_lease && !l->hangs)
 		append_record(l);
 	else
 		s->commit.record_at_us = l->now_us + lease_us(l) / COMMIT_RENEWALS_MAX;
@@ -371,6 +373,7 @@ append_roster(struct repl_lcore *l, const struct roster *roster)
 	if (!s->commit.leading || !sync_set_equal(&roster->members, &s->record.roster.members))
 		s->commit.kept_up_us[0] = s->commit.kept_up_us[1] = l->now_us;
 	s->commit.leading = true;
+	stops_set(repl->group, STOP_NOT_LEADING, false);
 	s->commit.stalled_us = 0;
 	s->commit.replica_is_late = false;
 	s->record.epoch = roster->since.epoch;
@@ -406,6 +409,7 @@ void
 commit_stop(struct repl *repl)
 {
 	repl->sync_repl.commit.leading = false;
+	stops_set(repl->group, STOP_NOT_LEADING, repl->sync_repl.on);
 	repl->sync_repl.commit.outbid_seen = 0;
 	set_fences(repl, UINT64_MAX, UINT64_MAX);
 }
@@ -505,7 +509,7 @@ next_roster(const struct repl_lcore *l, struct roster *next)
 	const struct sync_repl *s = &l->node->sync_repl;
 	bool is_complete = s->record.roster.set.count == SYNC_SET_MAX;
 	if ((is_complete && !s->commit.looks_at_roster) || s->orders.asks ||
-	    atomic_load(&s->hold.from) != MARK_NOT_HELD || repl_writes_paused(l))
+	    atomic_load(&s->hold.from) != MARK_NOT_HELD || !server_allows(l->server, ACTION_APPEND))
 		return false;
 	struct roster_links links = links_of(l);
 	*next = s->record.roster;

@@ -60,7 +60,7 @@ sync_repl_is_complete(const struct repl_lcore *l)
 		s->whole && !roster->pending && roster->set.count == roster->members.count;
 	if (group_is_replica_set(repl->group) && roster->members.count < SYNC_SET_MAX)
 		return false;
-	if (repl->role == REPL_REPLICA)
+	if (node_follows(repl->group))
 		return repl_facts_link_up(repl->facts) &&
 		       (s->unguarded ||
 			(is_complete && is_recent(l, s->record_us) && replica_is_ready(l)));

@@ -76,17 +76,15 @@ sync_refusal_update(struct repl_lcore *l)
 	struct repl *repl = l->node;
 	struct sync_repl *s = &repl->sync_repl;
 	enum sync_repl_refusal refusal = refusal_of(l);
-	uint32_t flags = refusal >= SYNC_REPL_NO_LEASE ? GROUP_NO_SYNC
-			 : refusal != SYNC_REPL_SERVES ? GROUP_NO_SYNC_WRITES
+	uint32_t flags = refusal >= SYNC_REPL_NO_LEASE ? STOP_NO_SYNC
+			 : refusal != SYNC_REPL_SERVES ? STOP_NO_SYNC_WRITES
 						       : 0;
-	uint32_t before =
-		atomic_load_explicit(&repl->group->closed, memory_order_relaxed) & GROUP_NO_SYNC;
-	bool leads = repl->role != REPL_REPLICA && s->orders.is_primary;
-	sync_wait_restart(repl->group, !leads && s->refusal != SYNC_REPL_SERVES ? GROUP_NO_SYNC
-										: flags ^ before);
+	uint32_t before = stops_written(repl->group) & STOP_NO_SYNC;
+	bool leads = !node_follows(repl->group) && s->orders.is_primary;
+	sync_wait_restart(repl->group,
+			  !leads && s->refusal != SYNC_REPL_SERVES ? STOP_NO_SYNC : flags ^ before);
 	atomic_store(&repl->group->lacks_only_sync_set, refusal == SYNC_REPL_EMPTY_SET);
-	if (flags != before)
-		atomic_fetch_xor(&repl->group->closed, flags ^ before);
+	stops_set(repl->group, flags ^ before, flags > before);
 	if (s->refusal == SYNC_REPL_SERVES)
 		s->refusing_since_us = l->now_us;
 	if (!leads)
@@ -97,18 +95,12 @@ sync_refusal_update(struct repl_lcore *l)
 	log_change(l);
 }
 
-bool
-sync_repl_is_silent(const struct repl *repl)
-{
-	return repl->sync_repl.on && repl->role == REPL_PRIMARY && !repl->sync_repl.commit.leading;
-}
-
 /* After these errors a stock replica keeps its offset. */
 const char *
 sync_repl_refuse_psync(struct repl *repl, bool in_mode)
 {
 	struct sync_repl *s = &repl->sync_repl;
-	if (sync_repl_is_silent(repl) || (in_mode && !s->commit.leading)) {
+	if (group_has(repl->group, STOP_NOT_LEADING) || (in_mode && !s->commit.leading)) {
 		atomic_fetch_add(&s->psyncs_refused[SYNC_REPL_NOT_WHOLE], 1);
 		return "NOMASTERLINK This node is not a master with all acknowledged writes";
 	}
@@ -168,7 +160,7 @@ const char *
 sync_refuse_outsider(struct repl *repl, const struct call *call)
 {
 	int64_t next;
-	if (!repl->sync_repl.on || repl->role != REPL_PRIMARY ||
+	if (!repl->sync_repl.on || node_follows(repl->group) ||
 	    !may_be_outsider(repl, call->session))
 		return NULL;
 	if (call->argc >= 3 && !is_our_history(repl, call->argv[1]) &&

@@ -25,13 +25,11 @@ switch_to(struct repl *repl, bool on)
 	commit_stop(repl);
 	promise_lose_data(repl);
 	reply_fences_need(&repl->fences, FENCE_COMMITTED, on);
-	if (on) {
-		atomic_fetch_or(&repl->group->closed, GROUP_NO_SYNC);
+	stops_set(repl->group, STOP_NO_SYNC, on);
+	if (on)
 		return;
-	}
 	atomic_store(&s->hold.from, MARK_NOT_HELD);
-	atomic_fetch_and(&repl->group->closed, ~(uint32_t)GROUP_NO_SYNC);
-	sync_wait_restart(repl->group, GROUP_NO_SYNC);
+	sync_wait_restart(repl->group, STOP_NO_SYNC);
 }
 
 void
@@ -90,7 +88,7 @@ starves(const struct repl_lcore *l)
 {
 	enum sync_repl_refusal refusal = l->node->sync_repl.refusal;
 	return (refusal == SYNC_REPL_NO_LEASE || refusal == SYNC_REPL_TOO_FEW_REPLICAS) &&
-	       !repl_writes_paused(l) && !sync_wait_is_busy(l->server);
+	       server_allows(l->server, ACTION_APPEND) && !sync_wait_is_busy(l->server);
 }
 
 /* Returns whether the facts of the report that change without an event are stale. */
@@ -155,8 +153,7 @@ static bool
 epoch_is_due(const struct repl *repl)
 {
 	const struct sync_repl *s = &repl->sync_repl;
-	if (!s->on || repl->role != REPL_PRIMARY || !s->orders.leads || repl->restored ||
-	    atomic_load(&repl->group->shutting_down))
+	if (!s->on || !s->orders.leads || !stops_allow(group_stops(repl->group), ACTION_NEW_EPOCH))
 		return false;
 	return s->terms != s->orders.terms ||
 	       (s->commit.leading && s->record.epoch != s->orders.epoch);
@@ -211,11 +208,11 @@ sync_repl_change_role(struct repl_lcore *first, bool other_shard)
 	struct sync_repl *s = &repl->sync_repl;
 	if (!s->on)
 		return;
-	if (repl->role == REPL_REPLICA && s->commit.leading)
+	if (node_follows(repl->group) && s->commit.leading)
 		stop_leading(repl);
 	if (other_shard)
 		promise_lose_data(repl);
-	s->unguarded &= repl->role == REPL_PRIMARY;
+	s->unguarded &= !node_follows(repl->group);
 	if (epoch_is_due(repl))
 		begin_epoch(first);
 	sync_refusal_update(first);
@@ -258,8 +255,6 @@ void
 sync_repl_turn(struct repl_lcore *l)
 {
 	struct sync_repl *s = &l->node->sync_repl;
-	if (l->self != 1)
-		return;
 	take_orders(l);
 	if (!s->on)
 		return;
@@ -278,7 +273,7 @@ sync_repl_wants_barrier(const struct repl_lcore *l)
 {
 	const struct repl *repl = l->node;
 	const struct sync_repl *s = &repl->sync_repl;
-	if (l->self != 1 || s->orders_version == 0 || (!s->on && !s->orders.on))
+	if (s->orders_version == 0 || (!s->on && !s->orders.on))
 		return false;
 	return repl_facts_role_is_settled(repl->facts) &&
 	       (switch_is_due(s) || stop_is_due(s) || epoch_is_due(repl) ||
@@ -289,8 +284,6 @@ void
 sync_repl_act(struct repl_lcore *l)
 {
 	struct sync_repl *s = &l->node->sync_repl;
-	if (!sync_repl_wants_barrier(l))
-		return;
 	follow_switch(l);
 	if (stop_is_due(s))
 		stop_leading(l->node);
@@ -307,8 +300,6 @@ bool
 sync_repl_has_work(const struct repl_lcore *l)
 {
 	const struct sync_repl *s = &l->node->sync_repl;
-	if (l->self != 1)
-		return false;
 	if (has_new_orders(l->node) || sync_repl_wants_barrier(l))
 		return true;
 	return s->on && (s->report_is_due || mark_has_work(l->node) || report_is_stale(l) ||

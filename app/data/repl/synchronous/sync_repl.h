@@ -47,20 +47,16 @@ struct sync_repl {
 
 /* Switches the mode on if the configuration says so. Call it before the lcores run. */
 void sync_repl_init(struct repl_lcore *first);
-/* Call this once a turn, before the link to our primary is served. */
+/* The background job (background.h). Its turn comes before the link to our primary is served. */
 void sync_repl_turn(struct repl_lcore *l);
-/* Returns whether sync_repl_turn() has work. The lcore asks before it sleeps. */
 bool sync_repl_has_work(const struct repl_lcore *l);
 uint64_t sync_repl_next_at(const struct repl_lcore *l);
-/* Returns whether sync_repl_act() has work, inside a barrier. */
 bool sync_repl_wants_barrier(const struct repl_lcore *l);
 void sync_repl_act(struct repl_lcore *l);
 /* Returns whether a promotion has to wait, because the orders do not name its epoch yet. */
 bool sync_repl_delays_role(struct repl_lcore *first, bool to_replica);
 /* Call this when the role has been set, before anything is appended. It runs inside a barrier. */
 void sync_repl_change_role(struct repl_lcore *first, bool other_shard);
-/* Returns whether this is a primary that must not append to its stream. Any lcore may call it. */
-bool sync_repl_is_silent(const struct repl *repl);
 /* Counts a refusal and returns its error if a PSYNC must be refused, or returns NULL. in_mode: the
  * replica has named our epoch. Any lcore may call it. */
 const char *sync_repl_refuse_psync(struct repl *repl, bool in_mode);

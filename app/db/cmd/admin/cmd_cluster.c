@@ -5,12 +5,11 @@
  * All other subcommands of CLUSTER are the control lcore's (cluster/commands/command.c), which has
  * the view.
  */
-#include <string.h>
+#include <stdcountof.h>
 
 #include "app/db/cmd/admin/cmd_slot_stats.h"
 #include "app/db/cmd/admin/reply_cache.h"
 #include "app/db/cmd/command.h"
-#include "app/db/exec/admit/redirect.h"
 #include "app/db/exec/admit/refuse.h"
 #include "app/db/exec/table/command_list.h"
 #include "app/db/store/keyspace_hide.h"
@@ -38,7 +37,7 @@ about_of(const struct call *call)
 	return about;
 }
 
-#define IS_ONE_OF(call, names) is_one_of(call, names, sizeof(names) / sizeof((names)[0]))
+#define IS_ONE_OF(call, names) is_one_of(call, names, countof(names))
 
 static bool
 is_one_of(const struct call *call, const char *const *subcommands, size_t count)
@@ -291,17 +290,15 @@ cmd_asking(struct server *server, struct call *call, struct resp_writer *w)
 
 /* Outside cluster mode the flag matters only after CLIENT CAPA redirect. */
 static void
-cmd_readonly(struct server *server, struct call *call, struct resp_writer *w)
+cmd_readonly(struct server *, struct call *call, struct resp_writer *w)
 {
-	(void)server;
 	call->session->flags |= SESSION_READONLY;
 	resp_simple(w, "OK");
 }
 
 static void
-cmd_readwrite(struct server *server, struct call *call, struct resp_writer *w)
+cmd_readwrite(struct server *, struct call *call, struct resp_writer *w)
 {
-	(void)server;
 	call->session->flags &= ~(uint32_t)SESSION_READONLY;
 	resp_simple(w, "OK");
 }

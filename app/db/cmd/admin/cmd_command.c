@@ -1,4 +1,5 @@
 /* app/db/cmd/admin/cmd_command.c - COMMAND: the table, as clients want to read it. */
+#include <stdcountof.h>
 #include <stdio.h>
 #include <string.h>
 #include <strings.h>
@@ -34,7 +35,7 @@ reply_key_flags(unsigned flags, struct resp_writer *w)
 					    "insert",     "delete", "variable_flags",
 					    "incomplete", "not_key"};
 	resp_set(w, (size_t)__builtin_popcount(flags));
-	for (unsigned i = 0; i < sizeof(names) / sizeof(names[0]); i++)
+	for (unsigned i = 0; i < countof(names); i++)
 		if (flags & 1u << i)
 			resp_simple(w, names[i]);
 }
@@ -101,7 +102,7 @@ reply_begin(const struct key_spec *s, struct resp_writer *w)
 static void
 reply_find(const struct key_spec *s, struct resp_writer *w)
 {
-	switch ((enum key_find)s->find) {
+	switch (s->find) {
 	case KEY_FIND_RANGE:
 		reply_search("find_keys", "range", 3, w);
 		reply_field("lastkey", s->last, w);
@@ -162,10 +163,10 @@ reply_flags(unsigned flags, struct resp_writer *w)
 		     {MOVABLE_KEYS, "movablekeys"},
 		     {COMMAND_ALLOW_BUSY, "allow_busy"}};
 	size_t count = 0;
-	for (size_t i = 0; i < sizeof(names) / sizeof(names[0]); i++)
+	for (size_t i = 0; i < countof(names); i++)
 		count += (flags & names[i].flag) != 0;
 	resp_set(w, count);
-	for (size_t i = 0; i < sizeof(names) / sizeof(names[0]); i++)
+	for (size_t i = 0; i < countof(names); i++)
 		if (flags & names[i].flag)
 			resp_simple(w, names[i].name);
 }
@@ -352,9 +353,8 @@ command_getkeysandflags(struct server *server, struct call *call, struct resp_wr
 }
 
 static void
-command_count(struct server *server, struct call *call, struct resp_writer *w)
+command_count(struct server *server, struct call *, struct resp_writer *w)
 {
-	(void)call;
 	resp_integer(w, offered_count(server));
 }
 
@@ -382,8 +382,7 @@ is_listed(const struct server *server, const char *name, const char *categories,
 	if (call->argc == 2)
 		return true;
 	if (span_is(call->argv[3], "pattern"))
-		return glob_match(call->argv[4], (struct span){(const uint8_t *)name, strlen(name)},
-				  true);
+		return glob_match(call->argv[4], span_of(name), true);
 	return span_is(call->argv[3], "aclcat") && has_category(categories, call->argv[4]);
 }
 
@@ -419,9 +418,8 @@ command_list(struct server *server, struct call *call, struct resp_writer *w)
 }
 
 static void
-reply_all_rows(struct server *server, struct call *call, struct resp_writer *w)
+reply_all_rows(struct server *server, struct call *, struct resp_writer *w)
 {
-	(void)call;
 	resp_array(w, offered_count(server));
 	for (unsigned i = 0; i < server->commands.row_count; i++)
 		if (command_is_offered(server, &server->commands.rows[i]))

@@ -10,6 +10,7 @@
  *
  * These are the digests of redis-server, so that a node can be compared with one.
  */
+#include <stdcountof.h>
 #include <stdio.h>
 #include <string.h>
 
@@ -205,7 +206,7 @@ debug_set_active_expire(struct server *server, struct call *call, struct resp_wr
 	int64_t on = 0;
 	number_parse(call->argv[2].at, call->argv[2].len, &on);
 	for (unsigned i = 0; i < server->group->count; i++)
-		server->group->members[i]->active_expire = on != 0;
+		server->group->servers[i]->active_expire = on != 0;
 	resp_simple(w, "OK");
 }
 
@@ -216,7 +217,7 @@ debug_pause_cron(struct server *server, struct span value, struct resp_writer *w
 	int64_t on = 0;
 	number_parse(value.at, value.len, &on);
 	for (unsigned i = 0; i < server->group->count; i++)
-		server->group->members[i]->rounds_paused = on != 0;
+		server->group->servers[i]->rounds_paused = on != 0;
 	resp_simple(w, "OK");
 }
 
@@ -353,7 +354,7 @@ reload_key(struct server *server, struct call *call, struct span name)
 	uint32_t access = e->access;
 	struct call restore = *call;
 	restore.argv = argv;
-	restore.argc = sizeof(argv) / sizeof(argv[0]);
+	restore.argc = countof(argv);
 	keyspace_key(server->keys, name, &restore.key);
 	cmd_restore(server, &restore, &w);
 	blob_release(server->data, payload);
@@ -462,8 +463,7 @@ debug_populate(struct server *server, struct call *call, struct resp_writer *w)
 	if (!take_count(call->argv[2], &count, w) ||
 	    (call->argc == 5 && !take_count(call->argv[4], &size, w)))
 		return;
-	if ((atomic_load(&server->group->closed) & GROUP_LOADING) ||
-	    (group_mode(server->group) & SLOT_MODE_LOADING)) {
+	if (!server_allows(server, ACTION_USE_KEYS)) {
 		resp_error(w, "LOADING Redis is loading the dataset in memory");
 		return;
 	}
@@ -637,7 +637,7 @@ static const char *const help_lines[] = {
 static void
 debug_other(struct server *server, struct call *call, struct resp_writer *w)
 {
-	const size_t count = sizeof(help_lines) / sizeof(help_lines[0]);
+	const size_t count = countof(help_lines);
 	if (span_is(call->argv[1], "help") && call->argc == 2) {
 		resp_array(w, count);
 		for (size_t i = 0; i < count; i++)

@@ -1,9 +1,10 @@
 /* app/db/cmd/admin/cmd_info.c - INFO: what exporters, redis-cli and operators read: sums of what
- * all members have told (info_sums.h).
+ * all servers have told (info_sums.h).
  *
  * Every field of Redis 7.0 is there. What the node does not do is a constant that says so: for
  * example, nothing forks.
  */
+#include <stdcountof.h>
 #include <stdio.h>
 #include <string.h>
 
@@ -18,6 +19,7 @@
 #include "app/db/store/keyspace_hide.h"
 #include "app/db/store/slot_table.h"
 #include "proto/base/crc64.h"
+#include "proto/base/elapsed.h"
 
 #define INFO_SIZE ((size_t)32 * 1024) /* at first: it grows */
 
@@ -46,9 +48,8 @@ add_listeners(const struct config *config, struct text *t)
 }
 
 static void
-info_server(struct server *s, const struct info_sums *sums, struct text *t)
+info_server(struct server *s, const struct info_sums *, struct text *t)
 {
-	(void)sums;
 	uint64_t uptime = (s->now_us - s->identity.started_us) / 1000000;
 	char build[17], compiler[32];
 	snprintf(build, sizeof(build), "%lx",
@@ -68,7 +69,7 @@ info_server(struct server *s, const struct info_sums *sums, struct text *t)
 		INFO_TEXT("process_supervised", s->hooks.process.supervised ? "systemd" : "no"),
 		INFO_NUMBER("arch_bits", 64),
 		INFO_TEXT("multiplexing_api", "dpdk"),
-		INFO_TEXT("run_id", s->group->members[0]->identity.run_id),
+		INFO_TEXT("run_id", s->group->servers[0]->identity.run_id),
 		INFO_NUMBER("tcp_port", config_main_port(&s->config)),
 		INFO_NUMBER("server_time_usec", s->wall_ms * 1000),
 		INFO_NUMBER("uptime_in_seconds", uptime),
@@ -84,7 +85,7 @@ info_server(struct server *s, const struct info_sums *sums, struct text *t)
 	add_listeners(&s->config, t);
 }
 
-/* The members add their shares at different moments, so a sum may be slightly negative. */
+/* The servers add their shares at different moments, so a sum may be slightly negative. */
 static uint64_t
 gauge(int64_t sum)
 {
@@ -96,22 +97,19 @@ static void
 add_pause(const struct server *s, struct text *t)
 {
 	static const char *const actions[] = {"none", "write", "all"};
-	enum pause_level level = server_pause_level(s);
-	bool by_client = s->now_us < s->pause.until_us;
-	const char *reason = by_client             ? "client_pause"
-			     : level != PAUSE_NONE ? "shutdown_in_progress"
-						   : "none";
-	if (level == PAUSE_NONE && s->writes_paused) {
-		level = PAUSE_WRITES;
-		reason = "failover_in_progress";
-	}
-	uint64_t left_us = by_client ? s->pause.until_us - s->now_us : 0;
+	uint32_t stops = server_stops(s);
+	unsigned good = (unsigned)__builtin_popcountll(s->group->good_replicas);
+	const char *reason = stops_pause_name(stops);
 	const struct info_field fields[] = {
-		INFO_TEXT("paused_reason", reason),
-		INFO_TEXT("paused_actions", actions[level]),
-		INFO_NUMBER("paused_timeout_milliseconds", left_us / 1000),
+		INFO_TEXT("paused_reason", reason != NULL ? reason : "none"),
+		INFO_TEXT("paused_actions", actions[reason != NULL ? stops_pause_level(stops) : 0]),
+		INFO_NUMBER("paused_timeout_milliseconds",
+			    elapsed(s->now_us, s->pause.until_us) / 1000),
 	};
 	INFO_ADD(t, fields);
+	text_add(t, "stop_reasons:");
+	stops_describe(stops | stops_of_directives(&s->config, s->group->save_failed, good), t);
+	text_add(t, "\r\n");
 }
 
 /* The node adds cluster_connections. */
@@ -144,15 +142,12 @@ info_memory(struct server *s, const struct info_sums *sums, struct text *t)
 }
 
 static void
-info_persistence(struct server *s, const struct info_sums *sums, struct text *t)
+info_persistence(struct server *s, const struct info_sums *, struct text *t)
 {
-	(void)sums;
-	bool loading = (atomic_load(&s->group->closed) & GROUP_LOADING) != 0 ||
-		       (group_mode(s->group) & SLOT_MODE_LOADING) != 0;
 	/* The node adds the rdb_ and aof_ fields. */
 	const struct info_field fields[] = {
-		INFO_NUMBER("loading", loading),
-		INFO_NUMBER("async_loading", atomic_load(&s->group->loads_async)),
+		INFO_NUMBER("loading", !server_allows(s, ACTION_USE_KEYS)),
+		INFO_NUMBER("async_loading", group_has(s->group, STOP_SWAP)),
 		INFO_NUMBER("current_cow_peak", 0),
 		INFO_NUMBER("current_cow_size", 0),
 		INFO_NUMBER("current_cow_size_age", 0),
@@ -165,13 +160,12 @@ info_persistence(struct server *s, const struct info_sums *sums, struct text *t)
 }
 
 static void
-info_cluster(struct server *s, const struct info_sums *sums, struct text *t)
+info_cluster(struct server *s, const struct info_sums *, struct text *t)
 {
-	(void)sums;
 	text_add(t, "cluster_enabled:%d\r\n", config_is_sharded(&s->config));
 }
 
-/* The members add their figures at different moments, so a sum may be slightly out of range. */
+/* The servers add their figures at different moments, so a sum may be slightly out of range. */
 static uint64_t
 at_most(uint64_t sum, uint64_t most)
 {
@@ -200,16 +194,14 @@ info_keyspace(struct server *s, const struct info_sums *sums, struct text *t)
 
 /* The node adds the risks, and the other counters for alert rules. */
 static void
-info_risks(struct server *s, const struct info_sums *sums, struct text *t)
+info_risks(struct server *, const struct info_sums *sums, struct text *t)
 {
-	(void)s;
 	text_add(t, "cluster_trend_stalls:%lu\r\n", sums->counters.stalls);
 }
 
 static void
-info_nothing(struct server *s, const struct info_sums *sums, struct text *t)
+info_nothing(struct server *, const struct info_sums *, struct text *)
 {
-	(void)s, (void)sums, (void)t;
 }
 
 static const struct {
@@ -255,7 +247,7 @@ static void
 write_all(struct server *server, const struct call *call, const struct info_sums *sums,
 	  struct text *t)
 {
-	for (size_t i = 0; i < sizeof(sections) / sizeof(sections[0]); i++) {
+	for (size_t i = 0; i < countof(sections); i++) {
 		if (!info_wants(call, sections[i].name, sections[i].on_request))
 			continue;
 		text_add(t, "%s# %s\r\n", t->len > 0 ? "\r\n" : "", sections[i].title);
@@ -298,15 +290,15 @@ cmd_info(struct server *server, struct call *call, struct resp_writer *w)
 	}
 	memset(sums, 0, size);
 	for (unsigned i = 0; i < server->group->count; i++)
-		info_sums_add(server->group->members[i], call, sums);
+		info_sums_add(server->group->servers[i], call, sums);
 	reply(server, call, sums, w);
 	a->release(a, sums, size);
 }
 
 static void
-share(struct server *member, const struct call *call, struct gathered *g)
+share(struct server *server, const struct call *call, struct gathered *g)
 {
-	info_sums_add(member, call, g->sums);
+	info_sums_add(server, call, g->sums);
 }
 
 static const struct gather gather_info = {.size = info_sums_size, .share = share};

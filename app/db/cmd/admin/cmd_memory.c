@@ -1,10 +1,8 @@
 /* app/db/cmd/admin/cmd_memory.c - MEMORY: how much a key takes, and how much the node takes. */
 #include <stdio.h>
-#include <string.h>
 
 #include "app/db/cmd/admin/memory_report.h"
 #include "app/db/cmd/command.h"
-#include "app/db/exec/memory.h"
 #include "app/db/exec/table/command_list.h"
 
 #define SMALL_INSTANCE     ((uint64_t)5 << 20) /* below it DOCTOR says nothing, as Redis */
@@ -82,10 +80,9 @@ add_database(struct resp_writer *w, uint32_t db)
 
 /* Names and order of Redis 7.0. */
 static void
-memory_stats(struct server *server, struct call *call, struct resp_writer *w)
+memory_stats(struct server *server, struct call *, struct resp_writer *w)
 {
 	struct memory_report r;
-	(void)call;
 	memory_report(server->group, &r);
 	double fragmentation = memory_ratio(r.active, r.used);
 	size_t fields = 27;
@@ -125,13 +122,12 @@ memory_stats(struct server *server, struct call *call, struct resp_writer *w)
 }
 
 static void
-memory_doctor(struct server *server, struct call *call, struct resp_writer *w)
+memory_doctor(struct server *server, struct call *, struct resp_writer *w)
 {
 	char text[512] = "";
 	size_t len = 0;
 	struct memory_report r;
 	uint64_t max = server->config.maxmemory;
-	(void)call;
 	memory_report(server->group, &r);
 	if (r.used < SMALL_INSTANCE)
 		len = (size_t)snprintf(text, sizeof(text),
@@ -151,31 +147,29 @@ memory_doctor(struct server *server, struct call *call, struct resp_writer *w)
 					"Memory usage exceeds maxmemory.\n");
 	if (len == 0)
 		snprintf(text, sizeof(text), "No memory problems were found.\n");
-	resp_verbatim(w, "txt", (struct span){(const uint8_t *)text, strlen(text)});
+	resp_verbatim(w, "txt", span_of(text));
 }
 
 static void
-memory_malloc_stats(struct server *server, struct call *call, struct resp_writer *w)
+memory_malloc_stats(struct server *server, struct call *, struct resp_writer *w)
 {
 	char text[SERVER_GROUP_MAX * 128];
 	size_t len = (size_t)snprintf(text, sizeof(text), "data %zu of %zu bytes\n",
 				      keyspace_used(server->keys), allocator_mapped(server->data));
 	const struct server_group *group = server->group;
-	(void)call;
 	for (unsigned i = 0; i < group->count && len < sizeof(text); i++) {
-		const struct server *m = group->members[i];
+		const struct server *m = group->servers[i];
 		len += (size_t)snprintf(text + len, sizeof(text) - len,
 					"lcore %u: buffers %zu of %zu bytes\n", i + 1,
 					m->allocator->used, allocator_mapped(m->allocator));
 	}
-	resp_verbatim(w, "txt", (struct span){(const uint8_t *)text, strlen(text)});
+	resp_verbatim(w, "txt", span_of(text));
 }
 
 /* The node returns free pages by itself, within about a second. */
 static void
-memory_purge(struct server *server, struct call *call, struct resp_writer *w)
+memory_purge(struct server *, struct call *, struct resp_writer *w)
 {
-	(void)server, (void)call;
 	resp_simple(w, "OK");
 }
 
@@ -183,9 +177,8 @@ memory_purge(struct server *server, struct call *call, struct resp_writer *w)
 
 /* MEMORY USAGE needs only its key; the reports need all lcores. */
 static enum command_scope
-memory_scope(const struct server *server, const struct call *call)
+memory_scope(const struct server *, const struct call *call)
 {
-	(void)server;
 	return call->argc == 2 && !span_is(call->argv[1], "help") ? SCOPE_BARRIER : SCOPE_SLOT;
 }
 

@@ -22,18 +22,16 @@ check_wait(const struct call *call, struct resp_writer *w)
 
 /* WAIT is answered at once in a script, and if its arguments are wrong. */
 static enum command_scope
-wait_scope(const struct server *server, const struct call *call)
+wait_scope(const struct server *, const struct call *call)
 {
-	(void)server;
 	struct resp_writer nowhere = {.sink = &call_nowhere};
 	bool waits = (call->session->flags & SESSION_SCRIPT) == 0 && check_wait(call, &nowhere);
 	return waits ? SCOPE_REPLICAS : SCOPE_CONN;
 }
 
 static enum command_scope
-waitaof_scope(const struct server *server, const struct call *call)
+waitaof_scope(const struct server *, const struct call *call)
 {
-	(void)server;
 	return call->session->flags & SESSION_SCRIPT ? SCOPE_CONN : SCOPE_REPLICAS;
 }
 
@@ -41,7 +39,7 @@ waitaof_scope(const struct server *server, const struct call *call)
 static void
 cmd_wait(struct server *server, struct call *call, struct resp_writer *w)
 {
-	if (server_is_replica(server) || check_wait(call, w))
+	if (node_role(server->group) != ROLE_PRIMARY || check_wait(call, w))
 		cmd_replication(server, call, w);
 }
 

@@ -1,4 +1,5 @@
 /* app/db/cmd/admin/cmd_server.c - commands for the operator: CONFIG, TIME, SHUTDOWN, LOLWUT. */
+#include <stdcountof.h>
 #include <stdio.h>
 #include <string.h>
 
@@ -70,13 +71,6 @@ reply_config_set_failed(struct resp_writer *w, struct span name, const char *why
 		    (int)name.len, (const char *)name.at, why);
 }
 
-static bool
-is_loading(const struct server_group *group)
-{
-	return (atomic_load(&group->closed) & GROUP_LOADING) != 0 ||
-	       (group_mode(group) & SLOT_MODE_LOADING) != 0 || atomic_load(&group->loads_async);
-}
-
 /* Returns why CONFIG SET does not take the name that is argument i. */
 static enum refusal
 refusal_of_name(const struct server *server, const struct call *call, uint32_t i)
@@ -91,7 +85,7 @@ refusal_of_name(const struct server *server, const struct call *call, uint32_t i
 	if (result == CONFIG_PROTECTED &&
 	    !session_is_enabled(call->session, config->enable_protected_configs))
 		return REFUSAL_CONFIG_PROTECTED;
-	if (config_waits_for_load(call->argv[i]) && is_loading(server->group))
+	if (config_waits_for_load(call->argv[i]) && !server_allows(server, ACTION_RECONFIGURE))
 		return REFUSAL_LOADING;
 	for (uint32_t k = 2; k < i; k += 2)
 		if (config_find(config, call->argv[k], &before) != CONFIG_UNKNOWN && before == own)
@@ -136,8 +130,8 @@ config_set_names_are_valid(struct server *server, struct call *call, struct resp
 /* Applies what may fail: a new requirepass, ports and certificates. False: nothing has changed, and
  * the error has been written. */
 static bool
-apply_or_refuse(struct server *server, const struct config *changed, const struct call *call,
-		struct resp_writer *w)
+apply_or_refuse(struct server *server, const struct config *changed, unsigned steps,
+		const struct call *call, struct resp_writer *w)
 {
 	const struct span name = call->argv[2];
 	const struct lcore_hooks *hooks = &server->hooks.lcore;
@@ -156,7 +150,7 @@ apply_or_refuse(struct server *server, const struct config *changed, const struc
 		reply_out_of_memory(w);
 		return false;
 	}
-	why = hooks->reconfigure(hooks->owner, call, changed);
+	why = hooks->reconfigure(hooks->owner, call, changed, steps);
 	if (why != NULL) {
 		acl_user_free(users_context(server).allocator, user);
 		reply_config_set_failed(refuse_in_handler(server, REFUSAL_CONFIG_BAD_VALUE, w),
@@ -166,7 +160,7 @@ apply_or_refuse(struct server *server, const struct config *changed, const struc
 	return same_password || users_put(server, user, NULL); /* replacing cannot fail */
 }
 
-/* Gives every member its own copy of the changed configuration. False: none has one, and the error
+/* Gives every server its own copy of the changed configuration. False: none has one, and the error
  * has been written. */
 static bool
 config_take_everywhere(struct server *server, struct config *changed, const struct call *call,
@@ -174,13 +168,15 @@ config_take_everywhere(struct server *server, struct config *changed, const stru
 {
 	struct config copies[SERVER_GROUP_MAX];
 	const struct server_group *group = server->group;
-	unsigned copied = 0;
+	unsigned copied = 0, steps = 0;
+	for (uint32_t i = 2; i < call->argc; i += 2)
+		steps |= config_steps(call->argv[i]);
 	changed->version++;
 	while (copied < group->count && config_copy(&copies[copied], changed))
 		copied++;
 	if (copied < group->count)
 		reply_out_of_memory(w);
-	bool taken = copied == group->count && apply_or_refuse(server, changed, call, w);
+	bool taken = copied == group->count && apply_or_refuse(server, changed, steps, call, w);
 	config_free(changed);
 	if (!taken) {
 		while (copied-- > 0)
@@ -188,10 +184,10 @@ config_take_everywhere(struct server *server, struct config *changed, const stru
 		return false;
 	}
 	for (unsigned i = 0; i < group->count; i++) {
-		copies[i].default_user = group->members[i]->config.default_user;
-		config_free(&group->members[i]->config);
-		group->members[i]->config = copies[i];
-		server_config_changed(group->members[i]);
+		copies[i].default_user = group->servers[i]->config.default_user;
+		config_free(&group->servers[i]->config);
+		group->servers[i]->config = copies[i];
+		server_config_changed(group->servers[i], steps);
 	}
 	server->wants |= SERVER_WANT_CONFIG_CHANGED;
 	return true;
@@ -252,41 +248,39 @@ config_set_all(struct server *server, struct call *call, struct resp_writer *w)
 
 /* Resets what Redis 7.0's resetServerStats() does. Peaks of memory and of buffers stay. */
 static void
-forget_statistics(struct server *member)
+forget_statistics(struct server *server)
 {
-	server_count_traffic(member); /* so that earlier traffic is not counted later */
-	memset(&member->counters, 0, sizeof(member->counters));
-	memset(member->stats.commands, 0, call_rows(member) * sizeof(member->stats.commands[0]));
-	memset(member->stats.histograms, 0,
-	       call_rows(member) * sizeof(member->stats.histograms[0]));
-	memset(member->stats.errors, 0, sizeof(member->stats.errors));
-	slot_stats_reset(member);
-	member->stats.over_since_us = 0;
-	member->stats.stale_share = 0;
-	member->turn.most_units = 0;
+	server_count_traffic(server); /* so that earlier traffic is not counted later */
+	memset(&server->counters, 0, sizeof(server->counters));
+	memset(server->stats.commands, 0, call_rows(server) * sizeof(server->stats.commands[0]));
+	memset(server->stats.histograms, 0,
+	       call_rows(server) * sizeof(server->stats.histograms[0]));
+	memset(server->stats.errors, 0, sizeof(server->stats.errors));
+	slot_stats_reset(server);
+	server->stats.over_since_us = 0;
+	server->stats.stale_share = 0;
+	server->turn.most_units = 0;
 	/* Pretend an idle second, so that the first calls do not show as a huge rate. */
-	uint64_t since_us = member->now_us > SECOND_US ? member->now_us - SECOND_US : 0;
+	uint64_t since_us = server->now_us > SECOND_US ? server->now_us - SECOND_US : 0;
 	for (unsigned i = 0; i < 2; i++) {
-		struct rate_sample *sample = &member->stats.samples[i];
+		struct rate_sample *sample = &server->stats.samples[i];
 		*sample = (struct rate_sample){.at_us = since_us, .largest = sample->largest};
 	}
 }
 
 static void
-config_resetstat(struct server *server, struct call *call, struct resp_writer *w)
+config_resetstat(struct server *server, struct call *, struct resp_writer *w)
 {
-	(void)call;
 	for (unsigned i = 0; i < server->group->count; i++)
-		forget_statistics(server->group->members[i]);
+		forget_statistics(server->group->servers[i]);
 	server->hooks.repl.reset_stats(server->hooks.repl.owner);
 	resp_simple(w, "OK");
 }
 
 static void
-config_rewrite_file(struct server *server, struct call *call, struct resp_writer *w)
+config_rewrite_file(struct server *server, struct call *, struct resp_writer *w)
 {
 	struct config copy;
-	(void)call;
 	if (server->config.file[0] == '\0') {
 		resp_error(refuse_in_handler(server, REFUSAL_CONFIG_NO_FILE, w),
 			   "ERR The server is running without a config file");
@@ -325,7 +319,7 @@ take_shutdown_words(const struct call *call, unsigned *words)
 	*words = 0;
 	for (uint32_t i = 1; i < call->argc; i++) {
 		unsigned k = 0;
-		while (k < sizeof(names) / sizeof(names[0]) && !span_is(call->argv[i], names[k]))
+		while (k < countof(names) && !span_is(call->argv[i], names[k]))
 			k++;
 		*words |= 1u << k;
 	}
@@ -340,8 +334,7 @@ shut_down_while_busy(struct server *server, struct call *call, unsigned words,
 {
 	const struct server_group *group = server->group;
 	const char *error;
-	if (words == SHUTDOWN_ABORT && !atomic_load(&group->shutting_down) &&
-	    !group_must_exit(group))
+	if (words == SHUTDOWN_ABORT && server_allows(server, ACTION_STAY))
 		error = "ERR No shutdown in progress.";
 	else if (!(words & SHUTDOWN_NOSAVE))
 		error = server->commands.scripts.busy_error(group);
@@ -423,18 +416,16 @@ cmd_save(struct server *server, struct call *call, struct resp_writer *w)
 }
 
 static void
-cmd_lastsave(struct server *server, struct call *call, struct resp_writer *w)
+cmd_lastsave(struct server *server, struct call *, struct resp_writer *w)
 {
-	(void)call;
 	uint64_t at_s = server->hooks.persist.saved_at_s(server->hooks.persist.owner);
 	resp_integer(w, (int64_t)at_s);
 }
 
 static void
-cmd_lolwut(struct server *server, struct call *call, struct resp_writer *w)
+cmd_lolwut(struct server *server, struct call *, struct resp_writer *w)
 {
 	char text[64];
-	(void)call;
 	int len = snprintf(text, sizeof(text), "Pollis ver. %s\n", server->identity.version);
 	resp_verbatim(w, "txt", (struct span){(const uint8_t *)text, (size_t)len});
 }
@@ -442,16 +433,14 @@ cmd_lolwut(struct server *server, struct call *call, struct resp_writer *w)
 /* ---- MODULE ---- */
 
 static void
-module_list(struct server *server, struct call *call, struct resp_writer *w)
+module_list(struct server *, struct call *, struct resp_writer *w)
 {
-	(void)server, (void)call;
 	resp_array(w, 0);
 }
 
 static void
-module_refuse(struct server *server, struct call *call, struct resp_writer *w)
+module_refuse(struct server *server, struct call *, struct resp_writer *w)
 {
-	(void)call;
 	resp_error(refuse_in_handler(server, REFUSAL_NO_FEATURE, w),
 		   "ERR modules are not supported");
 }

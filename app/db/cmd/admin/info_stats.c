@@ -167,9 +167,8 @@ info_latencystats(struct server *s, const struct info_sums *sums, struct text *t
 }
 
 void
-info_errorstats(struct server *s, const struct info_sums *sums, struct text *t)
+info_errorstats(struct server *, const struct info_sums *sums, struct text *t)
 {
-	(void)s;
 	for (uint32_t i = 0; i < sums->error_count; i++) {
 		/* A script chooses its error codes, which must not break the format of INFO. */
 		char code[ERROR_CODE_MAX];

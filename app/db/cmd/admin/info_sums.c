@@ -1,4 +1,4 @@
-/* app/db/cmd/admin/info_sums.c - one member's share of INFO. */
+/* app/db/cmd/admin/info_sums.c - one server's share of INFO. */
 #include "app/db/cmd/admin/info_sums.h"
 
 #include <string.h>
@@ -178,6 +178,6 @@ info_sums_add(struct server *m, const struct call *call, struct info_sums *sums)
 	sums->stale += m->stats.stale_share / m->group->count;
 	add_errors(sums, m);
 	add_rows(sums, m);
-	sums->node.clients[m->member] = m->sessions.count;
+	sums->node.clients[m->number] = m->sessions.count;
 	m->hooks.lcore.figures(m->hooks.lcore.owner, &sums->node);
 }

@@ -1,4 +1,4 @@
-/* app/db/cmd/admin/info_sums.h - what INFO tells of all members: each adds its share (gather.h).
+/* app/db/cmd/admin/info_sums.h - what INFO tells of all servers: each adds its share (gather.h).
  *
  * Counts that only grow are added up from words that only grow, so no call of INFO tells less than
  * one before it.
@@ -30,11 +30,11 @@ struct info_sums {
 	uint64_t no_subcommand; /* calls of unknown subcommands */
 	struct info_rates rates;
 	/*
-	 * Time spent above maxmemory, currently and in total. Each is the maximum over the members,
+	 * Time spent above maxmemory, currently and in total. Each is the maximum over the servers,
 	 * since they all look at the same sum.
 	 */
 	uint64_t excess_us, all_excess_us;
-	double stale; /* mean of the members' stale_share */
+	double stale; /* mean of the servers' stale_share */
 	struct node_figures node;
 	/* These arrays lie behind this struct. errors is sorted by code. The others have an entry
 	 * for each row, and are NULL unless their section is wanted. */
@@ -50,4 +50,4 @@ bool info_wants(const struct call *call, const char *name, bool on_request);
 /* These implement size and share of struct gather for INFO. sums has info_sums_size() bytes, zero
  * at first, and must not move between shares. */
 size_t info_sums_size(const struct server *server, const struct call *call);
-void info_sums_add(struct server *member, const struct call *call, struct info_sums *sums);
+void info_sums_add(struct server *server, const struct call *call, struct info_sums *sums);

@@ -20,7 +20,7 @@ static uint64_t
 active_of(const struct server *m, bool refresh)
 {
 	uint64_t active = m->allocator->active(m->allocator, refresh);
-	if (m->data != m->allocator && m->member == 0) /* all members share it */
+	if (m->data != m->allocator && m->number == 0) /* all servers share it */
 		active += m->data->active(m->data, false);
 	return active;
 }
@@ -43,14 +43,15 @@ memory_report_add(struct memory_report *r, const struct server *m)
 	r->startup += m->stats.startup_bytes;
 	r->sessions += m->sessions.count;
 	r->vm_eval += interpreter_bytes(m, SCRIPT_TEXT);
-	r->vm_functions += interpreter_bytes(m, SCRIPT_FUNCTION);
+	r->vm_functions +=
+		interpreter_bytes(m, SCRIPT_FUNCTION) + shared_interpreter_memory(m->scripting);
 }
 
 void
 memory_report_end(struct memory_report *r, struct server_group *group)
 {
-	const struct lcore_hooks *hooks = &group->members[0]->hooks.lcore;
-	const struct keyspace *keys = group->members[0]->keys;
+	const struct lcore_hooks *hooks = &group->servers[0]->hooks.lcore;
+	const struct keyspace *keys = group->servers[0]->keys;
 	r->keys = keyspace_count(keys);
 	r->data = keyspace_used(keys);
 	r->used += r->data;
@@ -66,7 +67,7 @@ memory_report_end(struct memory_report *r, struct server_group *group)
 	r->peak = atomic_load_explicit(&group->budget.peak, memory_order_relaxed);
 	r->active = r->active > r->used ? r->active : r->used;
 	r->resident = r->node.resident > 0 ? r->node.resident : r->active;
-	const struct overdraft *o = group->members[0]->data->overdraft;
+	const struct overdraft *o = group->servers[0]->data->overdraft;
 	r->fragmented = o != NULL && o->node_grows ? r->resident : r->active;
 }
 
@@ -75,7 +76,7 @@ memory_report(struct server_group *group, struct memory_report *out)
 {
 	*out = (struct memory_report){0};
 	for (unsigned i = 0; i < group->count; i++)
-		memory_report_add(out, group->members[i]);
+		memory_report_add(out, group->servers[i]);
 	memory_report_end(out, group);
 }
 

@@ -31,11 +31,11 @@ struct memory_report { /* bytes of all lcores, and counts */
 	struct node_memory node;
 };
 
-/* Adds a member's figures to r, which starts zeroed. Call on its lcore or inside a barrier. */
-void memory_report_add(struct memory_report *r, const struct server *member);
-/* Computes the fields that follow from the sums. Call it when all members have been added. */
+/* Adds a server's figures to r, which starts zeroed. Call on its lcore or inside a barrier. */
+void memory_report_add(struct memory_report *r, const struct server *server);
+/* Computes the fields that follow from the sums. Call it when all servers have been added. */
 void memory_report_end(struct memory_report *r, struct server_group *group);
-/* Makes the complete report of all members. Call it inside a barrier. */
+/* Makes the complete report of all servers. Call it inside a barrier. */
 void memory_report(struct server_group *group, struct memory_report *out);
 static inline double
 memory_ratio(uint64_t a, uint64_t b)

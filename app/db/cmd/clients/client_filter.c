@@ -1,6 +1,7 @@
 /* app/db/cmd/clients/client_filter.c - parses the filters, and compares a session with them. */
 #include "app/db/cmd/clients/client_filter.h"
 
+#include <stdcountof.h>
 #include <string.h>
 
 #include "app/db/cmd/command.h"
@@ -42,7 +43,7 @@ take_type(struct client_condition *c, struct resp_writer *w)
 		{"normal", TYPE_NORMAL},   {"replica", TYPE_REPLICA}, {"slave", TYPE_REPLICA},
 		{"primary", TYPE_PRIMARY}, {"master", TYPE_PRIMARY},  {"pubsub", TYPE_PUBSUB},
 	};
-	for (size_t i = 0; i < sizeof(types) / sizeof(types[0]); i++)
+	for (size_t i = 0; i < countof(types); i++)
 		if (span_is(*c->values, types[i].name)) {
 			c->number = types[i].type;
 			return true;

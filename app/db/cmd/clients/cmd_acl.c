@@ -1,6 +1,5 @@
 /* app/db/cmd/clients/cmd_acl.c - the subcommands of ACL. Those that change users run inside a
  * barrier (app/db/exec/clients/users.h), and ACL LOG is in app/db/exec/stats/acl_log.c. */
-#include <string.h>
 
 #include "app/db/acl/describe.h"
 #include "app/db/cmd/command.h"
@@ -30,10 +29,9 @@ reply_text(struct acl_text *text, struct resp_writer *w)
 /* ---- showing users ---- */
 
 static void
-acl_whoami(struct server *server, struct call *call, struct resp_writer *w)
+acl_whoami(struct server *, struct call *call, struct resp_writer *w)
 {
 	const struct acl_user *user = session_user(call->session);
-	(void)server;
 	if (user != NULL)
 		resp_bulk(w, user->name);
 	else
@@ -41,21 +39,19 @@ acl_whoami(struct server *server, struct call *call, struct resp_writer *w)
 }
 
 static void
-acl_users(struct server *server, struct call *call, struct resp_writer *w)
+acl_users(struct server *server, struct call *, struct resp_writer *w)
 {
 	const struct acl_users *users = &server->group->users;
-	(void)call;
 	resp_array(w, users->count);
 	for (size_t i = 0; i < users->count; i++)
 		resp_bulk(w, users->all[i]->name);
 }
 
 static void
-acl_list(struct server *server, struct call *call, struct resp_writer *w)
+acl_list(struct server *server, struct call *, struct resp_writer *w)
 {
 	const struct acl_users *users = &server->group->users;
 	struct acl_text text = {.allocator = server->allocator};
-	(void)call;
 	resp_array(w, users->count);
 	for (size_t i = 0; i < users->count; i++) {
 		acl_describe_user(users->all[i], &text);
@@ -210,9 +206,8 @@ begin_with_file(struct server *server, struct config *copy, struct resp_writer *
 }
 
 static void
-collect_problem(void *problems, struct config_place place, const char *text)
+collect_problem(void *problems, struct config_place, const char *text)
 {
-	(void)place;
 	acl_text_add(problems, span_of(text));
 	acl_text_add(problems, SPAN(". "));
 }
@@ -242,10 +237,9 @@ acl_load(struct server *server, struct call *call, struct resp_writer *w)
 
 /* This handler runs only inside EXEC. Otherwise a helper thread writes the file (SCOPE_FILE). */
 static void
-acl_save(struct server *server, struct call *call, struct resp_writer *w)
+acl_save(struct server *server, struct call *, struct resp_writer *w)
 {
 	struct config copy;
-	(void)call;
 	if (!begin_with_file(server, &copy, w))
 		return;
 	if (server->hooks.process.write_aclfile(&copy) == NULL)

@@ -1,5 +1,6 @@
 /* app/db/cmd/clients/cmd_connection.c - commands about the connection itself: PING, ECHO, AUTH,
  * HELLO, RESET, QUIT, CLIENT. */
+#include <stdcountof.h>
 #include <stdio.h>
 #include <string.h>
 
@@ -8,10 +9,8 @@
 #include "app/db/cmd/command.h"
 #include "app/db/cmd/session_text.h"
 #include "app/db/cmd/version.h"
-#include "app/db/exec/admit/set_gate.h"
 #include "app/db/exec/clients/transaction.h"
 #include "app/db/exec/clients/users.h"
-#include "app/db/exec/node_role.h"
 #include "app/db/exec/stats/private_words.h"
 #include "app/db/exec/table/command_list.h"
 #include "proto/base/elapsed.h"
@@ -20,9 +19,8 @@
 #define CLIENT_LINE_MAX 1024 /* bytes of a line of CLIENT LIST, without the names */
 
 static void
-cmd_ping(struct server *server, struct call *call, struct resp_writer *w)
+cmd_ping(struct server *, struct call *call, struct resp_writer *w)
 {
-	(void)server;
 	if (call->argc > 2) {
 		reply_wrong_arity(w, "ping");
 	} else if ((call->session->flags & SESSION_SUBSCRIBED) && w->protocol < 3) {
@@ -37,16 +35,14 @@ cmd_ping(struct server *server, struct call *call, struct resp_writer *w)
 }
 
 static void
-cmd_echo(struct server *server, struct call *call, struct resp_writer *w)
+cmd_echo(struct server *, struct call *call, struct resp_writer *w)
 {
-	(void)server;
 	resp_bulk(w, call->argv[1]);
 }
 
 static void
-cmd_quit(struct server *server, struct call *call, struct resp_writer *w)
+cmd_quit(struct server *, struct call *call, struct resp_writer *w)
 {
-	(void)server;
 	resp_simple(w, "OK");
 	call->session->flags |= SESSION_CLOSE_AFTER_REPLY;
 }
@@ -152,9 +148,7 @@ reply_hello(struct server *server, struct session *session, struct resp_writer *
 	resp_bulk_text(w, "mode");
 	resp_bulk_text(w, server->group->sharded ? "cluster" : "standalone");
 	resp_bulk_text(w, "role");
-	bool is_replica = node_acts_as_replica(group_mode(server->group)) ||
-			  group_is_new_member(server->group);
-	resp_bulk_text(w, is_replica ? "replica" : "master");
+	resp_bulk_text(w, node_shows_replica(server->group) ? "replica" : "master");
 	resp_bulk_text(w, "modules");
 	resp_array(w, 0);
 	if (*zone != '\0') {
@@ -245,7 +239,7 @@ session_flag_letters(const struct session *s, char text[SESSION_FLAGS_MAX])
 		{SESSION_IMPORT_SOURCE, 'I'},
 	};
 	size_t n = 0;
-	for (size_t i = 0; i < sizeof(letters) / sizeof(letters[0]); i++)
+	for (size_t i = 0; i < countof(letters); i++)
 		if (letters[i].flag != 0 ? (s->flags & letters[i].flag) != 0
 					 : session_is_blocked(s))
 			text[n++] = letters[i].letter;
@@ -361,24 +355,24 @@ is_wanted(const struct client_filter *f, const struct session *s)
 
 /* With invalid arguments this lists no client; the handler writes the error. */
 static void
-share_clients(struct server *member, const struct call *call, struct gathered *g)
+share_clients(struct server *server, const struct call *call, struct gathered *g)
 {
 	struct resp_writer nowhere = {.sink = &call_nowhere};
 	struct client_filter f;
 	const struct session *s;
 	struct whole_line line;
-	if (!client_filter_parse(member, call, false, &f, &nowhere))
+	if (!client_filter_parse(server, call, false, &f, &nowhere))
 		return;
-	TAILQ_FOREACH (s, &member->sessions.list, link)
+	TAILQ_FOREACH (s, &server->sessions.list, link)
 		if (is_wanted(&f, s)) {
-			resp_raw(g->w, whole_line_open(&line, member, s));
-			whole_line_close(&line, member);
+			resp_raw(g->w, whole_line_open(&line, server, s));
+			whole_line_close(&line, server);
 		}
 }
 
 static const struct gather gather_clients = {.size = NULL, .share = share_clients};
 
-/* Our primary, which no member counts among its clients, comes last. */
+/* Our primary, which no server counts among its clients, comes last. */
 static void
 reply_gathered_clients(struct server *server, const struct client_filter *f, struct resp_writer *w)
 {
@@ -408,7 +402,7 @@ client_list(struct server *server, struct call *call, struct resp_writer *w)
 	const struct session *s;
 	size_t size = 1 + CLIENT_LINE_MAX, len = 0;
 	for (unsigned i = 0; i < group->count; i++)
-		TAILQ_FOREACH (s, &group->members[i]->sessions.list, link)
+		TAILQ_FOREACH (s, &group->servers[i]->sessions.list, link)
 			size += client_line_size(s);
 	char *text = server->allocator->alloc(server->allocator, size);
 	if (text == NULL) {
@@ -416,7 +410,7 @@ client_list(struct server *server, struct call *call, struct resp_writer *w)
 		return;
 	}
 	for (unsigned i = 0; i < group->count; i++)
-		TAILQ_FOREACH (s, &group->members[i]->sessions.list, link)
+		TAILQ_FOREACH (s, &group->servers[i]->sessions.list, link)
 			if (is_wanted(&f, s))
 				len += client_line(server, s, text + len, client_line_size(s));
 	if (group->primary != NULL && is_wanted(&f, group->primary))
@@ -425,14 +419,14 @@ client_list(struct server *server, struct call *call, struct resp_writer *w)
 	server->allocator->release(server->allocator, text, size);
 }
 
-/* Marks one member's matching sessions for closing, and returns their number. */
+/* Marks one server's matching sessions for closing, and returns their number. */
 static int64_t
-kill_sessions_of(struct server *server, struct server *member, struct call *call,
+kill_sessions_of(struct server *server, struct server *other, struct call *call,
 		 const struct client_filter *f)
 {
 	int64_t killed = 0;
 	struct session *s;
-	TAILQ_FOREACH (s, &member->sessions.list, link) {
+	TAILQ_FOREACH (s, &other->sessions.list, link) {
 		if (!client_filter_matches(f, s) ||
 		    (s->flags & SESSION_CLOSE_NOW) != 0) /* already killed */
 			continue;
@@ -440,10 +434,10 @@ kill_sessions_of(struct server *server, struct server *member, struct call *call
 		killed++;
 		blocked_client_drop(server, s);
 		if (s->flags & SESSION_REPLICA)
-			member->hooks.repl.replica_killed(member->hooks.repl.owner, s);
+			other->hooks.repl.replica_killed(other->hooks.repl.owner, s);
 	}
 	if (killed > 0)
-		member->wants |= SERVER_WANT_SWEEP;
+		other->wants |= SERVER_WANT_SWEEP;
 	return killed;
 }
 
@@ -453,7 +447,7 @@ kill_sessions(struct server *server, struct call *call, const struct client_filt
 	int64_t killed = 0;
 	struct session *primary = server->group->primary;
 	for (unsigned i = 0; i < server->group->count; i++)
-		killed += kill_sessions_of(server, server->group->members[i], call, f);
+		killed += kill_sessions_of(server, server->group->servers[i], call, f);
 	if (primary != NULL && client_filter_matches(f, primary) &&
 	    (primary->flags & SESSION_CLOSE_NOW) == 0) {
 		primary->flags |= SESSION_CLOSE_NOW;
@@ -480,10 +474,9 @@ client_kill(struct server *server, struct call *call, struct resp_writer *w)
 }
 
 static void
-client_reply(struct server *server, struct call *call, struct resp_writer *w)
+client_reply(struct server *, struct call *call, struct resp_writer *w)
 {
 	struct session *s = call->session;
-	(void)server;
 	if (span_is(call->argv[2], "on")) {
 		s->flags &= ~(uint32_t)(SESSION_REPLY_OFF | SESSION_REPLY_SKIP |
 					SESSION_REPLY_SKIP_NEXT);
@@ -499,16 +492,14 @@ client_reply(struct server *server, struct call *call, struct resp_writer *w)
 }
 
 static void
-client_id(struct server *server, struct call *call, struct resp_writer *w)
+client_id(struct server *, struct call *call, struct resp_writer *w)
 {
-	(void)server;
 	resp_integer(w, (int64_t)call->session->id);
 }
 
 static void
-client_getname(struct server *server, struct call *call, struct resp_writer *w)
+client_getname(struct server *, struct call *call, struct resp_writer *w)
 {
-	(void)server;
 	if (call->session->name != NULL)
 		resp_bulk_text(w, call->session->name);
 	else
@@ -547,9 +538,8 @@ change_flag(struct call *call, uint32_t flag, struct resp_writer *w)
 
 /* Unknown capabilities are ignored, as in Valkey. */
 static void
-client_capa(struct server *server, struct call *call, struct resp_writer *w)
+client_capa(struct server *, struct call *call, struct resp_writer *w)
 {
-	(void)server;
 	for (uint32_t i = 2; i < call->argc; i++) {
 		call->session->follows_redirects |= span_is(call->argv[i], "redirect");
 		call->session->knows_cluster |= span_is(call->argv[i], "cluster");
@@ -558,16 +548,14 @@ client_capa(struct server *server, struct call *call, struct resp_writer *w)
 }
 
 static void
-client_no_evict(struct server *server, struct call *call, struct resp_writer *w)
+client_no_evict(struct server *, struct call *call, struct resp_writer *w)
 {
-	(void)server;
 	change_flag(call, SESSION_NO_EVICT, w);
 }
 
 static void
-client_no_touch(struct server *server, struct call *call, struct resp_writer *w)
+client_no_touch(struct server *, struct call *call, struct resp_writer *w)
 {
-	(void)server;
 	change_flag(call, SESSION_NO_TOUCH, w);
 }
 
@@ -582,13 +570,13 @@ client_import_source(struct server *server, struct call *call, struct resp_write
 
 /* A second pause can only make the one in force longer or stricter. */
 static void
-pause_all_members(struct server *server, enum pause_level level, uint64_t ms, struct resp_writer *w)
+pause_all_servers(struct server *server, uint32_t stops, uint64_t ms, struct resp_writer *w)
 {
 	uint64_t until_us = ms > PAUSE_MS_MAX ? UINT64_MAX - 1 : server->now_us + ms * 1000;
 	for (unsigned i = 0; i < server->group->count; i++) {
-		struct server *m = server->group->members[i];
+		struct server *m = server->group->servers[i];
 		bool paused = server->now_us < m->pause.until_us;
-		m->pause.level = paused && m->pause.level > level ? m->pause.level : level;
+		m->pause.stops = STOP_CLIENT_PAUSE | stops | (paused ? m->pause.stops : 0);
 		m->pause.until_us =
 			paused && m->pause.until_us > until_us ? m->pause.until_us : until_us;
 	}
@@ -598,14 +586,14 @@ pause_all_members(struct server *server, enum pause_level level, uint64_t ms, st
 static void
 client_pause(struct server *server, struct call *call, struct resp_writer *w)
 {
-	enum pause_level level = PAUSE_ALL;
+	uint32_t stops = STOP_CLIENT_PAUSE_ALL;
 	int64_t ms;
 	if (call->argc > 4) {
 		reply_subcommand_syntax(w, call);
 		return;
 	}
 	if (call->argc == 4 && span_is(call->argv[3], "write")) {
-		level = PAUSE_WRITES;
+		stops = STOP_CLIENT_PAUSE;
 	} else if (call->argc == 4 && !span_is(call->argv[3], "all")) {
 		resp_error(w, "ERR CLIENT PAUSE mode must be WRITE or ALL");
 		return;
@@ -617,15 +605,14 @@ client_pause(struct server *server, struct call *call, struct resp_writer *w)
 	else if (ms > INT64_MAX - (int64_t)server->wall_ms)
 		resp_error(w, "ERR timeout is out of range");
 	else
-		pause_all_members(server, level, (uint64_t)ms, w);
+		pause_all_servers(server, stops, (uint64_t)ms, w);
 }
 
 static void
-client_unpause(struct server *server, struct call *call, struct resp_writer *w)
+client_unpause(struct server *server, struct call *, struct resp_writer *w)
 {
-	(void)call;
 	for (unsigned i = 0; i < server->group->count; i++)
-		server->group->members[i]->pause.until_us = 0;
+		server->group->servers[i]->pause.until_us = 0;
 	resp_simple(w, "OK");
 }
 
@@ -633,8 +620,8 @@ client_unpause(struct server *server, struct call *call, struct resp_writer *w)
 static void
 unblock(struct server *server, int64_t id, bool error, struct resp_writer *w)
 {
-	unsigned member;
-	struct session *s = session_find(server->group, (uint64_t)id, &member);
+	unsigned number;
+	struct session *s = session_find(server->group, (uint64_t)id, &number);
 	if (s != NULL &&
 	    blocked_client_unblock(server, s, error ? UNBLOCK_COMMAND : UNBLOCK_TIMEOUT)) {
 		resp_integer(w, 1);

@@ -194,9 +194,8 @@ pubsub_shardnumsub(struct server *server, struct call *call, struct resp_writer 
 }
 
 static void
-pubsub_numpat(struct server *server, struct call *call, struct resp_writer *w)
+pubsub_numpat(struct server *server, struct call *, struct resp_writer *w)
 {
-	(void)call;
 	resp_integer(w, (int64_t)pubsub_total(server->group, CHANNEL_PATTERN));
 }
 

@@ -1,6 +1,8 @@
 /* app/db/cmd/clients/cmd_tracking.c - CLIENT TRACKING, CACHING, GETREDIR and TRACKINGINFO. */
 #include "app/db/cmd/clients/cmd_tracking.h"
 
+#include <stdcountof.h>
+
 #include "app/db/cmd/command.h"
 #include "proto/base/number.h"
 
@@ -22,7 +24,7 @@ static const struct {
 	{"noloop", TRACKING_NOLOOP, NULL},
 };
 
-#define MODE_COUNT (sizeof(modes) / sizeof(modes[0]))
+#define MODE_COUNT countof(modes)
 
 static unsigned
 mode_of(struct span word)
@@ -219,11 +221,10 @@ client_tracking(struct server *server, struct call *call, struct resp_writer *w)
 }
 
 void
-client_caching(struct server *server, struct call *call, struct resp_writer *w)
+client_caching(struct server *, struct call *call, struct resp_writer *w)
 {
 	unsigned options = tracking_status(call->session).options;
 	bool yes = span_is(call->argv[2], "yes");
-	(void)server;
 	if (options == 0) {
 		resp_error(w,
 			   "ERR CLIENT CACHING can be called only when the client is in tracking "
@@ -242,9 +243,8 @@ client_caching(struct server *server, struct call *call, struct resp_writer *w)
 }
 
 void
-client_getredir(struct server *server, struct call *call, struct resp_writer *w)
+client_getredir(struct server *, struct call *call, struct resp_writer *w)
 {
-	(void)server;
 	resp_integer(w, tracking_status(call->session).redirect);
 }
 
@@ -275,10 +275,9 @@ reply_prefix(void *writer, struct span prefix)
 }
 
 void
-client_trackinginfo(struct server *server, struct call *call, struct resp_writer *w)
+client_trackinginfo(struct server *, struct call *call, struct resp_writer *w)
 {
 	const struct tracking_status status = tracking_status(call->session);
-	(void)server;
 	resp_map(w, 3);
 	resp_bulk_text(w, "flags");
 	reply_flags(&status, w);

@@ -1,4 +1,4 @@
-/* app/db/cmd/scripts/busy.c - one word for each member, and the running function's words for
+/* app/db/cmd/scripts/busy.c - one word for each server, and the running function's words for
  * FUNCTION STATS. */
 #include "app/db/cmd/scripts/busy.h"
 
@@ -48,7 +48,7 @@ script_ends(struct scripting *s)
 		renew_time(s);
 	uint32_t state = atomic_exchange(&s->state, 0);
 	if (state & SCRIPT_IS_LONG)
-		atomic_fetch_sub(&s->server->group->closed, GROUP_BUSY);
+		stops_count_script(s->server->group, -1);
 }
 
 bool
@@ -79,7 +79,7 @@ script_time_us(struct scripting *s)
 static void
 end_if_node_exits(struct scripting *s)
 {
-	if (!group_must_exit(s->server->group))
+	if (!group_has(s->server->group, STOP_MUST_EXIT))
 		return;
 	atomic_fetch_or(&s->state, SCRIPT_HAS_TO_END);
 	s->run.writer->failed = true;
@@ -183,7 +183,7 @@ script_poll(void *scripting)
 		is_long = true;
 		show_call(s);
 		atomic_fetch_or(&server->scripting->state, SCRIPT_IS_LONG);
-		atomic_fetch_add(&server->group->closed, GROUP_BUSY);
+		stops_count_script(server->group, 1);
 		log_long_script(s, us / 1000);
 	}
 	server_process_events(server, is_long);
@@ -194,12 +194,12 @@ script_poll(void *scripting)
 
 /* ---- from outside ---- */
 
-/* The state of the first member, from i on, whose script runs for long; 0: there is none. */
+/* The state of the first server, from i on, whose script runs for long; 0: there is none. */
 static uint32_t
 next_long(const struct server_group *group, unsigned *i)
 {
 	for (; *i < group->count; ++*i) {
-		uint32_t state = state_of(group->members[*i]);
+		uint32_t state = state_of(group->servers[*i]);
 		if (state & SCRIPT_IS_LONG)
 			return state;
 	}
@@ -232,7 +232,7 @@ scripts_kill(struct server_group *group, enum script_kind kind, struct resp_writ
 	bool ended = false;
 	uint32_t state;
 	for (unsigned i = 0; (state = next_long(group, &i)) != 0; i++) {
-		_Atomic uint32_t *at = &group->members[i]->scripting->state;
+		_Atomic uint32_t *at = &group->servers[i]->scripting->state;
 		if (((state & SCRIPT_IS_FUNCTION) != 0) != (kind == SCRIPT_FUNCTION) &&
 		    !(state & SCRIPT_HAS_WRITTEN)) {
 			why = scripts_busy_error(group);
@@ -260,7 +260,7 @@ scripts_reply_running(const struct server_group *group, struct resp_writer *w)
 	struct note note;
 	uint32_t version;
 	unsigned i = 0;
-	const struct scripting *s = next_long(group, &i) != 0 ? group->members[i]->scripting : NULL;
+	const struct scripting *s = next_long(group, &i) != 0 ? group->servers[i]->scripting : NULL;
 	if (s == NULL || !shared_words_read(&s->note.version, s->note.words, &note,
 					    sizeof(note) / sizeof(uint64_t), &version)) {
 		resp_null(w);

@@ -8,7 +8,7 @@
  * - Rule "Ending a script that wrote". A script that has called a command which writes is ended
  *   only by a SHUTDOWN NOSAVE that was accepted. Replicas then get nothing of what it did, and the
  *   node can only exit.
- * - Rule "Kill or first write". Each member's state is one atomic word, scripting.state, so SCRIPT
+ * - Rule "Kill or first write". Each server's state is one atomic word, scripting.state, so SCRIPT
  *   KILL and the script's first write cannot miss each other.
  */
 #pragma once
@@ -36,7 +36,7 @@ enum script_verdict script_poll(void *scripting);
 uint64_t script_time_us(struct scripting *s);
 /* Gets access to the keys of a command of the script (scripting.h "Locks of a script"). Returns
  * false if the script lacks LOCK_ANY_KEY for that: the proof that it needs none was wrong. The
- * wait, which may be for another member's long script, does not count towards busy-reply-threshold,
+ * wait, which may be for another server's long script, does not count towards busy-reply-threshold,
  * and does not shorten the times that the script gives to keys. */
 bool script_reach(struct scripting *s, const struct call *call);
 

@@ -123,7 +123,7 @@ learn(struct scripting *s, struct span text, struct resp_writer *w)
 		script_free(script);
 		return NULL;
 	}
-	atomic_init(&script->reach, (uint8_t)reach);
+	atomic_init(&script->reach, reach);
 	return script_cache_add(cache, script);
 }
 
@@ -236,18 +236,16 @@ script_flush(struct server *server, struct call *call, struct resp_writer *w)
 }
 
 static void
-script_kill(struct server *server, struct call *call, struct resp_writer *w)
+script_kill(struct server *server, struct call *, struct resp_writer *w)
 {
-	(void)call;
 	scripts_kill(server->group, SCRIPT_TEXT, w);
 }
 
 /* There is no debugger. A client that asks for it is told so, and runs no script by mistake. */
 static void
-script_debug(struct server *server, struct call *call, struct resp_writer *w)
+script_debug(struct server *, struct call *call, struct resp_writer *w)
 {
 	struct session *client = call->session;
-	(void)server;
 	if (client->flags & SESSION_MULTI) {
 		resp_error(w, "ERR SCRIPT DEBUG must be called outside a pipeline");
 	} else if (span_is(call->argv[2], "no")) {
@@ -265,9 +263,8 @@ script_debug(struct server *server, struct call *call, struct resp_writer *w)
 /* ---- the rows ---- */
 
 static enum command_scope
-script_scope(const struct server *server, const struct call *call)
+script_scope(const struct server *, const struct call *call)
 {
-	(void)server;
 	return span_is(call->argv[1], "flush") ? SCOPE_BARRIER : SCOPE_CONN;
 }
 

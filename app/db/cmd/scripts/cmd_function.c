@@ -1,6 +1,7 @@
 /* app/db/cmd/scripts/cmd_function.c - FUNCTION and its subcommands. Those that change libraries run
  * inside a barrier (functions.h "Libraries change in a barrier") and change either all that they
  * name or nothing. */
+#include <stdcountof.h>
 #include <string.h>
 
 #include "app/db/cmd/scripts/busy.h"
@@ -116,12 +117,11 @@ function_flush(struct server *server, struct call *call, struct resp_writer *w)
 /* ---- payloads: records of an RDB file, then its version and a checksum ---- */
 
 static void
-function_dump(struct server *server, struct call *call, struct resp_writer *w)
+function_dump(struct server *server, struct call *, struct resp_writer *w)
 {
 	struct allocator *a = server->allocator;
 	size_t size = functions_records_max(server->group) + RDB_DUMP_FOOTER_SIZE;
 	uint8_t *payload = a->alloc(a, size);
-	(void)call;
 	if (payload == NULL) {
 		reply_out_of_memory(w);
 		return;
@@ -138,7 +138,7 @@ take_policy(const struct call *call, enum registry_policy *policy, struct resp_w
 {
 	static const char *const words[] = {"append", "replace", "flush"}; /* by registry_policy */
 	*policy = REGISTRY_APPEND;
-	for (unsigned i = 0; i < sizeof(words) / sizeof(words[0]) && call->argc == 4; i++)
+	for (unsigned i = 0; i < countof(words) && call->argc == 4; i++)
 		if (span_is(call->argv[3], words[i])) {
 			*policy = (enum registry_policy)i;
 			return true;
@@ -288,10 +288,9 @@ function_list(struct server *server, struct call *call, struct resp_writer *w)
 }
 
 static void
-function_stats(struct server *server, struct call *call, struct resp_writer *w)
+function_stats(struct server *server, struct call *, struct resp_writer *w)
 {
 	const struct registry *registry = server->group->functions;
-	(void)call;
 	if (scripts_long_eval(server->group)) {
 		resp_error(w, scripts_busy_error(server->group));
 		return;
@@ -310,18 +309,16 @@ function_stats(struct server *server, struct call *call, struct resp_writer *w)
 }
 
 static void
-function_kill(struct server *server, struct call *call, struct resp_writer *w)
+function_kill(struct server *server, struct call *, struct resp_writer *w)
 {
-	(void)call;
 	scripts_kill(server->group, SCRIPT_FUNCTION, w);
 }
 
 /* ---- the rows ---- */
 
 static enum command_scope
-function_scope(const struct server *server, const struct call *call)
+function_scope(const struct server *, const struct call *call)
 {
-	(void)server;
 	return span_is_one_of(call->argv[1], "delete flush load restore") ? SCOPE_BARRIER
 									  : SCOPE_CONN;
 }

@@ -1,6 +1,6 @@
-/* app/db/cmd/scripts/functions.c - a library is loaded by the lcore that adds it, which finds its
- * errors and its functions' names. Other lcores load it from the registry's text when they first
- * call it, so removing a library must visit the interpreters of all. */
+/* app/db/cmd/scripts/functions.c - a new library is loaded in the shared interpreter, which finds
+ * its errors and its functions' names. An lcore also loads it from the registry's text when it
+ * first calls a proven function, so removing a library must visit the interpreters of all. */
 #include "app/db/cmd/scripts/functions.h"
 
 #include "app/db/cmd/scripts/scripting.h"
@@ -30,10 +30,11 @@ functions_drop(struct server_group *group, struct library *library)
 {
 	for (unsigned i = 0; i < group->count; i++) {
 		struct interpreter *in =
-			group->members[i]->scripting->interpreters[SCRIPT_FUNCTION];
+			group->servers[i]->scripting->interpreters[SCRIPT_FUNCTION];
 		if (in != NULL)
 			interpreter_forget(in, library->source.number);
 	}
+	shared_interpreter_forget(group, library->source.number);
 	library_free(library);
 }
 
@@ -51,11 +52,13 @@ bool
 functions_load(struct server *server, struct library *library, bool limited, struct resp_writer *w)
 {
 	struct scripting *s = server->scripting;
-	struct interpreter *in = scripting_interpreter(s, SCRIPT_FUNCTION, w);
+	struct interpreter *in = shared_interpreter_take(s, w);
 	if (limited)
 		s->load_until = server_ticks(server) +
 				UINT64_C(1000) * LOAD_MAX_MS * server->hooks.process.ticks_per_us;
 	bool loaded = in != NULL && interpreter_load(in, library, w);
+	if (in != NULL)
+		shared_interpreter_return(s);
 	s->load_until = 0;
 	if (!loaded)
 		functions_drop(server->group, library);
@@ -112,6 +115,7 @@ functions_clear(struct server_group *group)
 		return;
 	registry_clear(group->functions);
 	scripting_end_interpreters(group, SCRIPT_FUNCTION);
+	shared_interpreter_end(group);
 	drop_removed(group);
 }
 

@@ -6,7 +6,6 @@
 #include "app/db/exec/admit/redirect.h"
 #include "app/db/exec/admit/refuse.h"
 #include "app/db/exec/clients/transaction.h"
-#include "app/db/exec/memory.h"
 #include "app/db/exec/table/subcommand.h"
 #include "app/db/store/slot_table.h"
 

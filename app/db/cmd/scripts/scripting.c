@@ -1,7 +1,7 @@
 /* app/db/cmd/scripts/scripting.c - life of a server's interpreters, and the run of one script. */
 #include "app/db/cmd/scripts/scripting.h"
 
-#include <stdio.h>
+#include <stdcountof.h>
 #include <string.h>
 
 #include "app/db/cmd/scripts/busy.h"
@@ -56,8 +56,8 @@ scripting_create(struct server *server)
 	return s;
 }
 
-static struct interpreter *
-open_interpreter(struct scripting *s, bool functions)
+struct interpreter *
+scripting_new_interpreter(struct scripting *s, enum script_kind kind, struct allocator *allocator)
 {
 	struct server *server = s->server;
 	const struct script_host host = {
@@ -73,12 +73,12 @@ open_interpreter(struct scripting *s, bool functions)
 		.uses_declared_keys = server->group->count > 1 ? script_uses_declared_keys : NULL,
 	};
 	return interpreter_create(&(struct interpreter_options){
-		.allocator = server->allocator,
+		.allocator = allocator,
 		.memory_max = MEMORY_MAX,
 		.host = &host,
 		.version = REPORTED_VERSION,
 		.seed = (uint32_t)prng_next(&server->prng),
-		.functions = functions,
+		.functions = kind == SCRIPT_FUNCTION,
 	});
 }
 
@@ -86,7 +86,7 @@ struct interpreter *
 scripting_interpreter(struct scripting *s, enum script_kind kind, struct resp_writer *w)
 {
 	if (s->interpreters[kind] == NULL)
-		s->interpreters[kind] = open_interpreter(s, kind == SCRIPT_FUNCTION);
+		s->interpreters[kind] = scripting_new_interpreter(s, kind, s->server->allocator);
 	if (s->interpreters[kind] == NULL)
 		reply_out_of_memory(w);
 	return s->interpreters[kind];
@@ -104,15 +104,15 @@ void
 scripting_end_interpreters(struct server_group *group, enum script_kind kind)
 {
 	for (unsigned i = 0; i < group->count; i++)
-		end_interpreter(group->members[i]->scripting, kind);
+		end_interpreter(group->servers[i]->scripting, kind);
 }
 
 uint64_t
 scripting_memory(const struct server *server)
 {
 	struct interpreter *const *all = server->scripting->interpreters;
-	uint64_t bytes = 0;
-	for (size_t i = 0; i < sizeof(server->scripting->interpreters) / sizeof(all[0]); i++)
+	uint64_t bytes = shared_interpreter_memory(server->scripting);
+	for (size_t i = 0; i < countof(server->scripting->interpreters); i++)
 		bytes += all[i] != NULL ? interpreter_memory(all[i]) : 0;
 	return bytes;
 }
@@ -121,10 +121,10 @@ bool
 scripting_collect(struct server *server)
 {
 	struct interpreter *const *all = server->scripting->interpreters;
-	for (size_t i = 0; i < sizeof(server->scripting->interpreters) / sizeof(all[0]); i++)
+	for (size_t i = 0; i < countof(server->scripting->interpreters); i++)
 		if (all[i] != NULL && interpreter_collect_some(all[i]))
 			return true;
-	return false;
+	return shared_interpreter_collect(server->scripting);
 }
 
 void
@@ -136,11 +136,13 @@ scripting_free(struct server *server)
 		return;
 	for (unsigned kind = 0; kind < SCRIPT_KINDS; kind++)
 		end_interpreter(s, kind);
+	if (s->shared.in != NULL)
+		shared_interpreter_end(server->group);
 	buffer_free(&s->reply, a);
 	a->release(a, s, sizeof(*s));
-	if (server->group == NULL || server->member != 0)
+	if (server->group == NULL || server->number != 0)
 		return;
-	functions_free(server->group); /* for all members */
+	functions_free(server->group); /* for all servers */
 	struct script_cache *cache = scripting_cache(server->group);
 	if (cache == NULL)
 		return;
@@ -171,7 +173,7 @@ scripting_open_cache(struct server *server)
 	cache->allocator = a;
 	if (atomic_compare_exchange_strong(&server->group->scripts, &none, cache))
 		return cache;
-	a->release(a, cache, sizeof(*cache)); /* another member was first */
+	a->release(a, cache, sizeof(*cache)); /* another server was first */
 	return none;
 }
 
@@ -226,7 +228,7 @@ scripting_flush(struct server_group *group)
 	struct script_cache *cache = scripting_cache(group);
 	scripting_end_interpreters(group, SCRIPT_TEXT);
 	for (unsigned i = 0; i < group->count; i++)
-		forget_recent(group->members[i]->scripting);
+		forget_recent(group->servers[i]->scripting);
 	if (cache != NULL)
 		script_cache_clear(cache);
 }
@@ -248,7 +250,7 @@ scripting_evict(struct server *server)
 	struct script *script;
 	while ((script = script_cache_evict(scripting_cache(group), limit)) != NULL) {
 		for (unsigned i = 0; i < group->count; i++) {
-			struct scripting *s = group->members[i]->scripting;
+			struct scripting *s = group->servers[i]->scripting;
 			forget_recent(s);
 			if (s->interpreters[SCRIPT_TEXT] != NULL)
 				interpreter_forget(s->interpreters[SCRIPT_TEXT],
@@ -341,18 +343,28 @@ prefetch_first_key(struct server *server, const struct call *call)
 		keyspace_prefetch(server->keys, &key, 1, 0);
 }
 
+/* See rule "One state of a library". */
+static bool
+runs_shared(const struct script_start *start)
+{
+	return start->kind == SCRIPT_FUNCTION &&
+	       atomic_load_explicit(start->reach, memory_order_relaxed) != SCRIPT_REACH_DECLARED;
+}
+
 void
 script_run(struct scripting *s, struct call *call, const struct script_start *start,
 	   uint32_t key_count, struct resp_writer *w)
 {
-	struct interpreter *in = scripting_interpreter(s, start->kind, w);
-	if (in == NULL)
-		return;
 	const char *why = refusal_of_start(s->server, call, start->flags);
 	if (why != NULL) {
 		resp_error(w, why);
 		return;
 	}
+	bool is_shared = runs_shared(start);
+	struct interpreter *in = is_shared ? shared_interpreter_take(s, w)
+					   : scripting_interpreter(s, start->kind, w);
+	if (in == NULL)
+		return;
 	const struct script_call what = {
 		.source = start->source,
 		.name = start->name,
@@ -369,6 +381,8 @@ script_run(struct scripting *s, struct call *call, const struct script_start *st
 	struct feed_mark mark = feed_begin(s->server);
 	prefetch_first_key(s->server, call);
 	enum script_engine engine = interpreter_run(in, &what, w, &counted);
+	if (is_shared)
+		shared_interpreter_return(s);
 	s->server->counters.short_script_runs += engine != ENGINE_LUA;
 	s->server->counters.short_script_fallbacks += engine == ENGINE_FALLBACK;
 	/* Replicas get nothing of a script that SHUTDOWN NOSAVE has ended. */

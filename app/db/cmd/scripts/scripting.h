@@ -17,12 +17,13 @@
  *   only if it has neither written nor published, and is not part of a transaction.
  * - Rule "Locks of a script". A script begins with the locks of its declared keys. It locks further
  *   slots as it meets them, and keeps all to its end. For a command that needs a barrier, it stops
- *   the other members from then on. So it is as if it had run alone.
+ *   the other servers from then on. So it is as if it had run alone.
  * - Rule "Undeclared keys". Two such scripts could each wait for a slot that the other holds, so
  *   only one runs at a time: it holds LOCK_ANY_KEY. A script that provably uses only its declared
  *   keys does not need that lock: app/db/script/declared_keys.h.
- * - Texts and libraries are known to all members at once. What a library keeps between two calls
- *   of its functions is each member's own.
+ * - Texts and libraries are known to all servers at once.
+ * - Rule "One state of a library". A function that uses its library's variables is never proven.
+ *   All unproven functions run in one interpreter, under LOCK_ANY_KEY: shared_interpreter.h.
  * - Rule "Time in a script". No key expires during a script. For its first 100 ms, time also stands
  *   still for TIME and for TTLs; then it moves on, so that a script which waits for it ends. A long
  *   wait for a lock moves the time of TTLs on too, since Redis would have started the script after
@@ -31,6 +32,7 @@
 #pragma once
 #include "app/db/cmd/command.h"
 #include "app/db/cmd/scripts.h"
+#include "app/db/cmd/scripts/shared_interpreter.h"
 #include "app/db/exec/admit/access.h"
 #include "app/db/script/library.h"
 #include "app/db/script/script_cache.h"
@@ -42,9 +44,9 @@ enum script_kind { SCRIPT_TEXT, SCRIPT_FUNCTION, SCRIPT_KINDS };
 struct script_start {
 	enum script_kind kind;
 	struct script_source source;
-	const char *name;       /* its SHA-1, or the function's */
-	unsigned flags;         /* enum script_flag */
-	_Atomic uint8_t *reach; /* enum script_reach, kept with the text */
+	const char *name;                 /* its SHA-1, or the function's */
+	unsigned flags;                   /* enum script_flag */
+	_Atomic enum script_reach *reach; /* kept with the text */
 };
 
 struct script_run {              /* the one that runs */
@@ -76,25 +78,29 @@ struct scripting {
 	struct server *server;
 	_Atomic uint32_t state; /* enum script_state (busy.h); 0: no script runs */
 	struct interpreter *interpreters[SCRIPT_KINDS]; /* made when they are needed first */
-	struct script *recent[SCRIPTS_RECENT];          /* found by their texts, without a digest */
-	struct script *recent_names[SCRIPTS_RECENT];    /* found by their digests' texts */
-	struct session session;                         /* the client of the script's commands */
-	struct buffer reply;                            /* of the last command */
+	struct shared_interpreter shared;
+	struct script *recent[SCRIPTS_RECENT];       /* found by their texts, without a digest */
+	struct script *recent_names[SCRIPTS_RECENT]; /* found by their digests' texts */
+	struct session session;                      /* the client of the script's commands */
+	struct buffer reply;                         /* of the last command */
 	char denial[ACCESS_TEXT_MAX]; /* the error of the last command that its user may not run */
 	struct script_note note;
 	uint64_t load_until; /* ticks: deadline of the library that loads; 0: none */
 	struct script_run run;
 };
 
-/* Returns the interpreter of that kind. NULL: no memory, and the error has been written. */
+/* Creates an interpreter whose host is this server. Returns NULL without memory. */
+[[nodiscard]] struct interpreter *
+scripting_new_interpreter(struct scripting *s, enum script_kind kind, struct allocator *allocator);
+/* Returns this server's own one of that kind. NULL: no memory, and the error has been written. */
 struct interpreter *scripting_interpreter(struct scripting *s, enum script_kind kind,
 					  struct resp_writer *w);
-/* Destroys all members' interpreters of that kind. Call it inside a barrier. */
+/* Destroys all servers' interpreters of that kind. Call it inside a barrier. */
 void scripting_end_interpreters(struct server_group *group, enum script_kind kind);
 
 /* The texts that EVAL and SCRIPT LOAD have brought; NULL: none yet. */
 struct script_cache *scripting_cache(const struct server_group *group);
-/* Returns the cache that all members share, created on first use. NULL: no memory. */
+/* Returns the cache that all servers share, created on first use. NULL: no memory. */
 struct script_cache *scripting_open_cache(struct server *server);
 /* Returns the script of that text, valid until the next barrier, or NULL if it is not in the
  * cache. */

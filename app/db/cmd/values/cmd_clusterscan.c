@@ -5,6 +5,7 @@
  * Any other starts the slot anew, so keys may be returned twice after a failover, but none is
  * missed.
  */
+#include <stdcountof.h>
 #include <stdio.h>
 #include <string.h>
 
@@ -36,7 +37,7 @@ reply_place(const struct server *server, struct scan_place at, struct resp_write
 	}
 	slot_tag((uint16_t)at.slot, tag);
 	snprintf(text, sizeof(text), "%.*s-{%.*s}-%u", NODE_LEN,
-		 at.cursor != 0 ? server->group->members[0]->identity.run_id : "0", SLOT_TAG_LEN,
+		 at.cursor != 0 ? server->group->servers[0]->identity.run_id : "0", SLOT_TAG_LEN,
 		 tag, at.cursor);
 	resp_bulk_text(w, text);
 }
@@ -71,7 +72,7 @@ take_place(const struct server *server, const struct call *call, struct scan_pla
 	    !take_cursor((struct span){second + 1, (size_t)(end - second - 1)}, &cursor))
 		return false;
 	bool is_ours = first - text.at == NODE_LEN &&
-		       memcmp(text.at, server->group->members[0]->identity.run_id, NODE_LEN) == 0;
+		       memcmp(text.at, server->group->servers[0]->identity.run_id, NODE_LEN) == 0;
 	*at = (struct scan_place){call->key.slot, is_ours ? (uint32_t)cursor : 0};
 	return true;
 }
@@ -92,7 +93,7 @@ static bool
 check_type_name(struct span name, struct resp_writer *w)
 {
 	static const char *const names[] = {"string", "list", "set", "zset", "hash", "stream"};
-	for (size_t i = 0; i < sizeof(names) / sizeof(names[0]); i++)
+	for (size_t i = 0; i < countof(names); i++)
 		if (name.at == NULL || span_is(name, names[i]))
 			return true;
 	resp_errorf(w, "ERR unknown type name '%.*s'", (int)name.len, (const char *)name.at);

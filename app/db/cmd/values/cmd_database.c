@@ -10,16 +10,14 @@
 /* ---- numbers of databases ---- */
 
 static uint32_t
-select_database_at(const struct span *argv, uint32_t argc)
+select_database_at(const struct span *, uint32_t)
 {
-	(void)argv, (void)argc;
 	return 1;
 }
 
 static uint32_t
-move_database_at(const struct span *argv, uint32_t argc)
+move_database_at(const struct span *, uint32_t)
 {
-	(void)argv, (void)argc;
 	return 2;
 }
 
@@ -125,20 +123,22 @@ struct target {
 	int64_t db;
 	struct span name;
 	bool replace, moves;
+	bool existed; /* set by copy_to() */
 };
 
 /* Copies the call's first key to the target, and returns true if it has. Otherwise it has replied.
  * Either way the session's database is selected afterwards. */
 static bool
-copy_to(struct server *server, struct call *call, const struct entry *from, const struct target *to,
+copy_to(struct server *server, struct call *call, const struct entry *from, struct target *to,
 	struct resp_writer *w)
 {
 	keyspace_select(server->keys, (uint32_t)to->db);
-	bool refused = from == NULL || (use_key_named(server, to->name) != NULL && !to->replace);
+	to->existed = from != NULL && use_key_named(server, to->name) != NULL;
+	bool refused = from == NULL || (to->existed && !to->replace);
 	bool copied = !refused && put_copy(server, to->name, from, to->moves, w);
 	if (refused)
 		resp_integer(w, 0);
-	if (copied && to->db != call->session->db)
+	if (copied && to->db != call->session->db && !(to->moves && to->existed))
 		notify_key(server, NOTIFY_NEW, "new", to->name);
 	keyspace_select(server->keys, call->session->db);
 	return copied;
@@ -163,16 +163,35 @@ check_target(const struct call *call, const struct target *to, struct resp_write
 	return !same;
 }
 
+/* Only Valkey 9.2 has REPLACE, so replicas get DEL and a plain MOVE. */
+static void
+feed_move(struct server *server, const struct call *call, const struct target *to)
+{
+	struct feed_mark mark = feed_begin(server);
+	keyspace_select(server->keys, (uint32_t)to->db);
+	if (to->existed)
+		feed_delete(server, to->name);
+	keyspace_select(server->keys, call->session->db);
+	feed_instead(server, call->argv, 3);
+	feed_end(server, mark);
+}
+
 static void
 cmd_move(struct server *server, struct call *call, struct resp_writer *w)
 {
-	struct target to = {.name = call->argv[1], .moves = true};
+	struct target to = {.name = call->argv[1], .replace = call->argc > 3, .moves = true};
+	if (to.replace && (call->argc > 4 || !span_is(call->argv[3], "replace"))) {
+		resp_error(w, ERROR_SYNTAX);
+		return;
+	}
 	if (!check_mode(server, "MOVE", w) || !take_int(call->argv[2], &to.db, w) ||
 	    !check_database(server, to.db, w) || !check_target(call, &to, w) ||
 	    !copy_to(server, call, use_key(server, &call->key), &to, w))
 		return;
 	keyspace_delete(server->keys, &call->key, server->unix_ms);
 	keyspace_count_changes(server->keys, -1); /* Redis counts a move once */
+	if (to.replace)
+		feed_move(server, call, &to);
 	notify_key(server, NOTIFY_GENERIC, "move_from", to.name);
 	notify_target(server, call, "move_to", &to);
 	resp_integer(w, 1);
@@ -222,8 +241,8 @@ static const struct command rows[] = {
 	 .database_at = copy_database_at,
 	 SYNTAX("source/key destination/key [DB:destination-db/integer] [REPLACE]"),
 	 ABOUT("6.2.0", "generic", "@keyspace @write @slow", "Copies a value to another key")},
-	{"move", cmd_move, 3, WRITE | FAST, SCOPE_SLOT, KEY(RW | ACCESS | UPDATE), FEED(SAME),
-	 EVENTS(SILENT), .database_at = move_database_at, SYNTAX("key db/integer"),
+	{"move", cmd_move, -3, WRITE | FAST, SCOPE_SLOT, KEY(RW | ACCESS | UPDATE), FEED(HANDLER),
+	 EVENTS(SILENT), .database_at = move_database_at, SYNTAX("key db/integer [REPLACE]"),
 	 ABOUT("1.0.0", "generic", "@keyspace @write @fast", "Moves a key to another database")},
 	{"select", cmd_select, 2, LOADING | STALE | FAST, SCOPE_CONN,
 	 .traits = TRAIT_PICKS_DATABASE, .database_at = select_database_at, SYNTAX("index/integer"),

@@ -1,8 +1,6 @@
 /* app/db/cmd/values/cmd_generic.c - commands for keys of any type: DEL, EXISTS, expiry,
  * FLUSHALL. */
-#include <string.h>
 
-#include "app/db/cmd/command.h"
 #include "app/db/cmd/values/key_group.h"
 #include "app/db/cmd/values/set_options.h"
 #include "app/db/exec/memory.h"
@@ -228,12 +226,12 @@ static const struct command rows[] = {
 	 ABOUT("7.0.0", "generic", "@keyspace @read @fast",
 	       "Returns a key's expiry as a Unix time in seconds")},
 	{"flushall", cmd_flushall, -1, WRITE | ALL_DATABASES, SCOPE_STILL, FEED(HANDLER),
-	 EVENTS(SILENT), .traits = TRAIT_EMPTIES,
+	 EVENTS(SILENT),
 	 .tips = "request_policy:all_shards response_policy:all_succeeded", SYNTAX("[ASYNC|SYNC]"),
 	 ABOUT("1.0.0", "server", "@keyspace @write @slow @dangerous",
 	       "Removes the keys of all databases")},
 	{"flushdb", cmd_flushdb, -1, WRITE, SCOPE_STILL, FEED(HANDLER), EVENTS(SILENT),
-	 .traits = TRAIT_EMPTIES, .tips = "request_policy:all_shards response_policy:all_succeeded",
+	 .tips = "request_policy:all_shards response_policy:all_succeeded",
 	 SYNTAX("[ASYNC|SYNC]"),
 	 ABOUT("1.0.0", "server", "@keyspace @write @slow @dangerous",
 	       "Removes all keys of the database")},

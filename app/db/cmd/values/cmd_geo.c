@@ -135,7 +135,10 @@ cmd_geoadd(struct server *server, struct call *call, struct resp_writer *w)
 		struct call inner = *call;
 		inner.argv = argv;
 		inner.argc = first + 2 * places;
+		uint32_t errors = w->errors;
 		cmd_zadd(server, &inner, w);
+		if (w->errors == errors)
+			members_feed_numbers(server, call, first, 2);
 	}
 	a->release(a, argv, words + (size_t)places * NUMBER_SIZE_MAX);
 }
@@ -535,6 +538,17 @@ reply_found(const struct search *s, uint64_t count, struct resp_writer *w)
 	}
 }
 
+/* A name that is also such a number only makes replicas get the result. */
+static bool
+has_unportable_number(const struct call *call)
+{
+	double number;
+	for (uint32_t i = 2; i < call->argc; i++)
+		if (!double_is_portable(call->argv[i]) && double_parse(call->argv[i], &number))
+			return true;
+	return false;
+}
+
 static void
 store_found(const struct search *s, uint64_t count, struct resp_writer *w)
 {
@@ -550,7 +564,7 @@ store_found(const struct search *s, uint64_t count, struct resp_writer *w)
 	if (c != NULL && members_store(s->server, &key, c, w)) {
 		if (count > 0)
 			keyspace_count_changes(s->server->keys, (int64_t)count - 1);
-		if (s->shape.vertices != NULL)
+		if (s->shape.vertices != NULL || has_unportable_number(s->call))
 			members_feed_zset(s->server, s->call->argv[s->stored_at]);
 		resp_integer(w, (int64_t)count);
 	}

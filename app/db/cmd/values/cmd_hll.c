@@ -133,7 +133,7 @@ static void
 keep_count(struct server *server, const struct call *call, const struct entry *e, uint64_t count)
 {
 	struct keyspace *ks = server->keys;
-	if (server->writes_paused)
+	if (server_was_delayed(server, ACTION_CHANGE))
 		return;
 	uint8_t *bytes = keyspace_resize(ks, &call->key, entry_value(e).len, server->unix_ms);
 	if (bytes == NULL)
@@ -311,11 +311,10 @@ cmd_pfdebug(struct server *server, struct call *call, struct resp_writer *w)
 
 /* Checks that both encodings give the same registers, and that the estimate is close. */
 static void
-cmd_pfselftest(struct server *server, struct call *call, struct resp_writer *w)
+cmd_pfselftest(struct server *server, struct call *, struct resp_writer *w)
 {
 	struct hll sparse, dense;
 	uint8_t registers[2][HLL_REGISTERS] = {{0}};
-	(void)call;
 	hll_init(&sparse);
 	hll_init(&dense);
 	bool sound = hll_make_dense(&dense);

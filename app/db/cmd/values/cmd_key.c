@@ -1,6 +1,7 @@
 /* app/db/cmd/values/cmd_key.c - a key as a whole: RENAME, OBJECT, and its payload: DUMP,
  * RESTORE. */
 #include <limits.h>
+#include <stdcountof.h>
 #include <string.h>
 
 #include "app/db/cmd/values/hash_fields.h"
@@ -469,7 +470,7 @@ feed_payload(struct server *server, const struct call *call, const struct restor
 		SPAN("REPLACE"),
 		SPAN("ABSTTL"),
 	};
-	feed_instead(server, argv, sizeof(argv) / sizeof(argv[0]));
+	feed_instead(server, argv, countof(argv));
 	if (payload != NULL)
 		blob_release(server->data, payload);
 }

@@ -520,7 +520,7 @@ reply_combined(struct server *server, struct call *call, enum set_operation oper
 
 /* Builds the union in a temporary set, and replies with that. */
 static void
-reply_union(struct server *server, struct call *call, struct resp_writer *w)
+cmd_sunion(struct server *server, struct call *call, struct resp_writer *w)
 {
 	struct combine o = {.server = server, .operation = SET_UNION};
 	struct tree_cursor at;
@@ -549,12 +549,6 @@ store_combined(struct server *server, struct call *call, enum set_operation oper
 	if (c != NULL && members_store(server, &call->key, c, w))
 		resp_integer(w, (int64_t)count);
 	release_operands(&o);
-}
-
-static void
-cmd_sunion(struct server *server, struct call *call, struct resp_writer *w)
-{
-	reply_union(server, call, w);
 }
 
 static void

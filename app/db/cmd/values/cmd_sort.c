@@ -10,6 +10,7 @@
  * tag of the sorted key can reach any slot. Such a call runs at the barrier, and in cluster mode it
  * is refused to clients.
  */
+#include <math.h>
 #include <string.h>
 
 #include "app/db/cmd/values/hash_fields.h"
@@ -49,7 +50,7 @@ struct sorting {
 	uint64_t first, length; /* the window that LIMIT leaves */
 	uint8_t *key;           /* room for the longest name that a pattern can give */
 	size_t key_size;
-	bool met_field_ttl;
+	bool feeds_result; /* a replica might refuse the call, or find other values */
 	char (*numbers)[NUMBER_SIZE_MAX]; /* texts of the elements, if they are kept as integers */
 };
 
@@ -217,7 +218,7 @@ read_string(struct sorting *s, const struct pattern *p, const struct key *key)
 		return nothing;
 	if (p->field.at == NULL)
 		return entry_value(e);
-	s->met_field_ttl |= entry_collection(e)->timed;
+	s->feeds_result |= entry_collection(e)->timed;
 	return field_find(&server->rules, entry_collection(e), p->field, server->unix_ms, &at)
 		       ? tree_item(&at).value
 		       : nothing;
@@ -328,8 +329,13 @@ weigh(struct sorting *s)
 		struct element *e = &s->elements[i];
 		if (o->by.at == NULL)
 			e->weight = e->text;
-		if (!o->alpha && e->weight.at != NULL)
-			numbers &= double_parse_weight(e->weight, &e->score);
+		if (o->alpha || e->weight.at == NULL)
+			continue;
+		/* Redis 7.0 and Pollis 0.5.0 have sorted an empty string as 0. */
+		numbers &= (e->weight.len > 0 || (s->call->session->flags & SESSION_PRIMARY)) &&
+			   double_parse_weight(e->weight, &e->score);
+		s->feeds_result |= o->stored_at != 0 && (!double_is_portable(e->weight) ||
+							 fpclassify(e->score) == FP_SUBNORMAL);
 	}
 	return numbers;
 }
@@ -395,15 +401,17 @@ put_results(struct sorting *s, struct builder *list, struct resp_writer *w)
 	return fine;
 }
 
-/* Feeds the stored list instead of the command. A replica ignores expiry, so it would find fields
- * that have expired here. */
+/* Feeds the stored list, which is NULL if it is empty, instead of the command. A replica ignores
+ * expiry, so it would find fields that have expired here. It may also refuse a weight. */
 static void
 feed_list(struct server *server, struct span key, struct collection *list)
 {
 	struct tree_cursor at;
 	struct feed_mark mark = feed_begin(server);
 	feed_instead(server, (struct span[]){SPAN("DEL"), key}, 2);
-	for (tree_seek(&list->items, 0, &at); !tree_at_end(&at);) {
+	if (list != NULL)
+		tree_seek(&list->items, 0, &at);
+	while (list != NULL && !tree_at_end(&at)) {
 		struct feed_words words =
 			feed_words_begin(server, (struct span[]){SPAN("RPUSH"), key}, 2);
 		for (unsigned n = 0; n < FED_AT_ONCE && !tree_at_end(&at); n++, tree_next(&at))
@@ -432,8 +440,8 @@ finish(struct sorting *s, struct resp_writer *w)
 		return;
 	if (results > 0)
 		keyspace_count_changes(s->server->keys, (int64_t)results - 1);
-	if (results > 0 && s->met_field_ttl && s->server->feed.on)
-		feed_list(s->server, s->call->argv[s->order.stored_at], list);
+	if (s->feeds_result && s->server->feed.on)
+		feed_list(s->server, s->call->argv[s->order.stored_at], results > 0 ? list : NULL);
 	resp_integer(w, (int64_t)results);
 }
 
@@ -494,9 +502,8 @@ cmd_sort_ro(struct server *server, struct call *call, struct resp_writer *w)
 /* ---- the rows ---- */
 
 static enum command_scope
-sort_scope(const struct server *server, const struct call *call)
+sort_scope(const struct server *, const struct call *call)
 {
-	(void)server;
 	return sort_reads_other_slots(call) ? SCOPE_BARRIER : SCOPE_SLOT;
 }
 

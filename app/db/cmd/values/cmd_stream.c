@@ -1,9 +1,9 @@
 /* app/db/cmd/values/cmd_stream.c - XADD, XTRIM, XDEL, XLEN, XRANGE, XREVRANGE and XSETID. */
+#include <stdcountof.h>
+
 #include "app/db/cmd/values/stream_delete.h"
 #include "app/db/cmd/values/stream_idempotence.h"
 #include "app/db/exec/table/command_list.h"
-
-#include "proto/base/number.h"
 
 /* ---- XADD ---- */
 
@@ -91,6 +91,18 @@ trim_and_feed(struct members *m, struct call *call, const struct stream_options 
 	return trimmed;
 }
 
+/* A stock replica counts entries-added past INT64_MAX, and Redis then refuses its own files. */
+static void
+feed_count_at_limit(struct server *server, const struct call *call, struct stream_id last)
+{
+	char id[STREAM_ID_TEXT_MAX];
+	const struct span argv[] = {SPAN("XSETID"), call->argv[1], stream_id_text(last, id),
+				    SPAN("ENTRIESADDED"), SPAN("9223372036854775807")};
+	if (!server->feed.by_handler) /* the XADD needed no change */
+		feed_instead(server, call->argv, call->argc);
+	feed_instead(server, argv, countof(argv));
+}
+
 static void
 cmd_xadd(struct server *server, struct call *call, struct resp_writer *w)
 {
@@ -125,11 +137,14 @@ cmd_xadd(struct server *server, struct call *call, struct resp_writer *w)
 	m.changed = 1;
 	if (!members_end(&m, w))
 		return;
-	struct feed_mark mark = o.idmp_at != 0 ? feed_begin(server) : FEED_NO_MARK;
+	bool is_at_limit = stream_of(m.c)->added == INT64_MAX;
+	struct feed_mark mark = o.idmp_at != 0 || is_at_limit ? feed_begin(server) : FEED_NO_MARK;
 	uint64_t trimmed = trim_and_feed(&m, call, &o, &full);
 	/* Replicas would refuse to record an entry that this command has also trimmed. */
 	if (o.idmp_at != 0)
 		idempotence_feed(&m, &once, o.id, stream_has(stream_of(m.c), o.id));
+	if (is_at_limit)
+		feed_count_at_limit(server, call, o.id);
 	feed_end(server, mark);
 	notify_done(m.server, call->argv[1], trimmed > 0 ? DONE_XADD | DONE_XTRIM : DONE_XADD);
 	reply_stream_id(o.id, w);

@@ -31,6 +31,7 @@ struct claim {
 	int64_t delivered_ms; /* the new time of delivery */
 	int64_t deliveries;   /* the new number of deliveries; -1: one more than before */
 	bool force, only_ids;
+	bool rebuilds; /* the call copies pending entries from another server, deleted ones too */
 	struct ids claimed, gone;
 	struct stream_walk walk; /* for stream_seek() */
 };
@@ -229,7 +230,7 @@ claim_one(struct claim *c, struct stream_id id)
 {
 	struct stream_pending p = {.id = id, .deliveries = 1};
 	bool pending = pending_find(c->s, &c->at.group, id, &p);
-	if (!stream_seek(c->s, id, &c->walk))
+	if (!stream_seek(c->s, id, &c->walk) && (pending || !c->rebuilds))
 		return !pending || forget_pending(c, &p);
 	if (!pending && !c->force)
 		return true;
@@ -290,6 +291,7 @@ cmd_xclaim(struct server *server, struct call *call, struct resp_writer *w)
 	bool is_ahead = c.delivered_ms > c.now_ms && !(call->session->flags & SESSION_PRIMARY);
 	if (c.delivered_ms < 0 || is_ahead)
 		c.delivered_ms = c.now_ms;
+	c.rebuilds = c.force && c.only_ids && (call->session->flags & SESSION_PRIMARY);
 	struct feed_mark mark = feed_begin(server);
 	server->feed.by_handler = true;
 	see_owner(&c);
@@ -400,15 +402,24 @@ cmd_xautoclaim(struct server *server, struct call *call, struct resp_writer *w)
 
 /* ---- the rows ---- */
 
+/* Even with JUSTID a claim tells which entries are pending, for which XPENDING needs the right to
+ * read. */
+static bool
+claim_shows_entries(const struct span *, uint32_t)
+{
+	return true;
+}
+
 /* clang-format off */
 static const struct command rows[] = {
 	{"xautoclaim", cmd_xautoclaim, -6, WRITE | FAST, SCOPE_SLOT, KEY(RW | DELETE),
 	 FEED(HANDLER), EVENTS(HANDLER), .tips = "nondeterministic_output",
+	 .shows_values = claim_shows_entries,
 	 SYNTAX("key group consumer min-idle-time start [COUNT:count/integer] [JUSTID]"),
 	 ABOUT("6.2.0", "stream", "@write @stream @fast",
 	       "Transfers idle pending entries to a consumer")},
 	{"xclaim", cmd_xclaim, -6, WRITE | FAST, SCOPE_SLOT, KEY(RW | UPDATE), FEED(HANDLER),
-	 EVENTS(HANDLER), .tips = "nondeterministic_output",
+	 EVENTS(HANDLER), .tips = "nondeterministic_output", .shows_values = claim_shows_entries,
 	 SYNTAX("key group consumer min-idle-time id... [IDLE:ms/integer] "
 		"[TIME:milliseconds/unix-time] [RETRYCOUNT:count/integer] [FORCE] [JUSTID] "
 		"[LASTID:lastid]"),

@@ -32,7 +32,8 @@ take_group_options(struct call *call, bool creates, struct group_options *o, str
 		}
 		if (!take_integer(call->argv[++i], &o->read, w))
 			return false;
-		if (o->read < 0 && o->read != READ_UNKNOWN) {
+		/* The count of a primary may have overflowed. limit_read() corrects it. */
+		if (o->read < READ_UNKNOWN && !(call->session->flags & SESSION_PRIMARY)) {
 			resp_error(w, "ERR value for ENTRIESREAD must be positive or -1");
 			return false;
 		}

@@ -1,5 +1,7 @@
 /* app/db/cmd/values/cmd_stream_idmp.c - idempotent producers, as in Redis 8.6: the options IDMP and
  * IDMPAUTO of XADD, XIDMPRECORD and XCFGSET. */
+#include <stdcountof.h>
+
 #include "app/db/cmd/values/stream_effects.h"
 #include "app/db/cmd/values/stream_idempotence.h"
 
@@ -107,7 +109,7 @@ idempotence_feed(struct members *m, const struct idempotence *i, struct stream_i
 	if (stream_of(m->c)->idmp.added == 1)
 		feed_idmp_settings(m);
 	if (is_kept)
-		feed_newer(m->server, argv, sizeof(argv) / sizeof(argv[0]));
+		feed_newer(m->server, argv, countof(argv));
 	feed_end(m->server, mark);
 }
 

@@ -1,5 +1,7 @@
 /* app/db/cmd/values/cmd_stream_nack.c - XNACK, as in Redis 8.8: a consumer releases pending
  * entries, so that any consumer can claim them at once. */
+#include <stdcountof.h>
+
 #include "app/db/cmd/values/stream_effects.h"
 #include "app/db/cmd/values/stream_words.h"
 #include "app/db/exec/table/command_list.h"
@@ -108,7 +110,7 @@ feed_release(struct release *r, const struct stream_pending *p)
 		count,
 		SPAN("FORCE"),
 	};
-	feed_newer(server, argv, sizeof(argv) / sizeof(argv[0]));
+	feed_newer(server, argv, countof(argv));
 }
 
 /* False: no memory. */

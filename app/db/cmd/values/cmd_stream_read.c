@@ -469,10 +469,8 @@ reply_key(struct server *server, struct call *call, const struct reading *r, uin
 /* ---- waiting ---- */
 
 static bool
-has_entries(const struct server *server, const struct blocked_client_place *place,
-	    const struct entry *e)
+has_entries(const struct server *, const struct blocked_client_place *place, const struct entry *e)
 {
-	(void)server;
 	return has_above(stream_at(e), place->after);
 }
 

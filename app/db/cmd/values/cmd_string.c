@@ -8,7 +8,6 @@
 #include <strings.h>
 #include <xxhash.h>
 
-#include "app/db/cmd/command.h"
 #include "app/db/cmd/values/key_group.h"
 #include "app/db/cmd/values/set_options.h"
 #include "app/db/exec/admit/room.h"
@@ -191,7 +190,8 @@ set_with_options(struct server *server, struct call *call, struct resp_writer *w
 		if ((o.flags & SET_KEEPTTL) && old != NULL)
 			expire_ms = entry_expire_ms(old);
 	}
-	if ((o.flags & SET_EXPIRE) && expire_ms <= server->unix_ms && !server_is_replica(server)) {
+	if ((o.flags & SET_EXPIRE) && expire_ms <= server->unix_ms &&
+	    node_role(server->group) == ROLE_PRIMARY) {
 		keyspace_delete(server->keys, &call->key, server->unix_ms);
 	} else if (store(server, call->session, &call->key, call->argv[2], expire_ms) != KEY_OK) {
 		forget(&kept);
@@ -218,7 +218,7 @@ set_with_more(struct server *server, struct call *call, struct resp_writer *w)
 	o.time = call->argv[4];
 	if (!set_take_expiry(server, call, &o, w))
 		return;
-	if (o.expire_ms <= server->unix_ms && !server_is_replica(server))
+	if (o.expire_ms <= server->unix_ms && node_role(server->group) == ROLE_PRIMARY)
 		keyspace_delete(server->keys, &call->key, server->unix_ms);
 	else if (!put(server, call, &call->key, call->argv[2], o.expire_ms, w))
 		return;
@@ -333,9 +333,8 @@ cmd_delex(struct server *server, struct call *call, struct resp_writer *w)
 
 /* DELEX reads the value only if it has a condition. */
 static unsigned
-delex_key_flags(const struct span *argv, uint32_t argc)
+delex_key_flags(const struct span *, uint32_t argc)
 {
-	(void)argv;
 	return argc > 2 ? KEY_RW | KEY_DELETE : KEY_RM | KEY_DELETE;
 }
 

@@ -24,7 +24,7 @@ is_shown(const struct server *server, const struct call *call, uint32_t slot)
 	return !keyspace_slot_is_hidden(server->keys, slot) &&
 	       ((call->session->flags & SESSION_ONE_LCORE) == 0 ||
 		command_only_names_slot(call->command) ||
-		member_of_port(server->group, slot) == server->member);
+		server_of_port(server->group, slot) == server->number);
 }
 
 /* Returns the first slot from this one on that has keys for the call, or SLOT_COUNT. */
@@ -227,11 +227,10 @@ key_scan_reply(struct server *server, const struct call *call, const struct key_
 }
 
 static void
-reply_cursor(const struct server *server, const struct key_scan *scan, struct scan_place next,
+reply_cursor(const struct server *, const struct key_scan *scan, struct scan_place next,
 	     struct resp_writer *w)
 {
 	uint64_t cursor = (uint64_t)next.cursor * SLOT_COUNT + next.slot;
-	(void)server;
 	cursor = next.slot == scan->end ? 0 : cursor == 0 ? CURSOR_AT_START : cursor;
 	resp_bulk_integer(w, (int64_t)cursor);
 }

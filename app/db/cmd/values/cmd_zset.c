@@ -5,7 +5,7 @@
  * differ only there, and listing, counting, removing and popping are one function each.
  */
 #include <math.h>
-#include <string.h>
+#include <stdcountof.h>
 
 #include "app/db/cmd/values/members.h"
 #include "app/db/exec/table/command_list.h"
@@ -152,7 +152,7 @@ add_flag_of(struct span word)
 		unsigned flag;
 	} words[] = {{"nx", ADD_NX}, {"xx", ADD_XX}, {"gt", ADD_GT},
 		     {"lt", ADD_LT}, {"ch", ADD_CH}, {"incr", ADD_INCR}};
-	for (size_t i = 0; i < sizeof(words) / sizeof(words[0]); i++)
+	for (size_t i = 0; i < countof(words); i++)
 		if (span_is(word, words[i].word))
 			return words[i].flag;
 	return 0;
@@ -301,13 +301,23 @@ add_all(struct server *server, struct call *call, uint32_t first, struct add *o,
 		reply_added(o, w);
 }
 
+static void
+add_and_feed(struct server *server, struct call *call, uint32_t first, struct add *o,
+	     struct resp_writer *w)
+{
+	uint32_t errors = w->errors;
+	add_all(server, call, first, o, w);
+	if (w->errors == errors)
+		members_feed_numbers(server, call, first, 1);
+}
+
 void
 cmd_zadd(struct server *server, struct call *call, struct resp_writer *w)
 {
 	struct add o = {.flags = 0};
 	uint32_t first = take_add_options(call, &o, w);
 	if (first != 0)
-		add_all(server, call, first, &o, w);
+		add_and_feed(server, call, first, &o, w);
 }
 
 static void
@@ -317,7 +327,7 @@ cmd_zincrby(struct server *server, struct call *call, struct resp_writer *w)
 	if (add_flag_of(call->argv[2]) != 0) /* an option, as ZADD has: then there is no score */
 		resp_error(w, ERROR_SYNTAX);
 	else
-		add_all(server, call, 2, &o, w);
+		add_and_feed(server, call, 2, &o, w);
 }
 
 static void
@@ -355,7 +365,8 @@ struct bound {
 	double score;
 	struct span name;
 	bool excluded;
-	int8_t infinite; /* of names: -1, 0, 1 */
+	bool is_unportable; /* some replicas would refuse the score's text */
+	int8_t infinite;    /* of names: -1, 0, 1 */
 };
 
 struct range {
@@ -373,6 +384,7 @@ take_score_bound(struct span word, struct bound *b)
 	b->excluded = word.len > 0 && word.at[0] == '(';
 	if (b->excluded)
 		word = (struct span){word.at + 1, word.len - 1};
+	b->is_unportable = !double_is_portable(word);
 	return double_parse_edge(word, &b->score);
 }
 
@@ -617,8 +629,11 @@ cmd_zrangestore(struct server *server, struct call *call, struct resp_writer *w)
 		full = builder_add_score(&b, item.name, item_score(&item)) == PUT_FULL;
 	}
 	struct collection *to = members_built(&b, full, w);
-	if (to != NULL && members_store(server, &call->key, to, w))
-		resp_integer(w, (int64_t)r.length);
+	if (to == NULL || !members_store(server, &call->key, to, w))
+		return;
+	if (r.low.is_unportable || r.high.is_unportable)
+		members_feed_zset(server, call->argv[1]);
+	resp_integer(w, (int64_t)r.length);
 }
 
 static void
@@ -706,7 +721,7 @@ remove_ranks(struct members *m, uint64_t from, bool highest, uint64_t want, bool
 	return removed;
 }
 
-/* Feeds the removals made before memory ran out. They form one range of ranks. */
+/* Feeds removals as a range of ranks, such as those made before memory ran out. */
 static void
 feed_ranks(struct server *server, struct span key, uint64_t from, uint64_t count)
 {
@@ -728,7 +743,7 @@ remove_range(struct server *server, struct call *call, enum range_by by, struct 
 		return;
 	settle(&r, m.c);
 	uint64_t removed = remove_ranks(&m, r.from, false, r.length, false, NULL);
-	if (removed < r.length)
+	if (removed < r.length || r.low.is_unportable || r.high.is_unportable)
 		feed_ranks(server, call->argv[1], r.from, removed);
 	members_end(&m, w);
 	if (removed < r.length)
@@ -878,7 +893,7 @@ static const struct command rows[] = {
 	       "Pops the member with the lowest score of the first non-empty sorted set, or "
 	       "waits for one")},
 	{"zadd", cmd_zadd, -4, WRITE | DENYOOM | FAST, SCOPE_SLOT, KEY(RW | UPDATE), FEED(SAME),
-	 EVENT(SCORED, ZSET, "zadd"), MEMBER(3),
+	 EVENT(SCORED, ZSET, "zadd"), MEMBER(3), .shows_values = zadd_shows_score,
 	 SYNTAX("key [NX|XX] [GT|LT] [CH] [INCR] (score/double member)..."),
 	 ABOUT("1.2.0", "sorted-set", "@write @sortedset @fast",
 	       "Adds members to a sorted set, or sets their scores")},
@@ -929,7 +944,7 @@ static const struct command rows[] = {
 	 SYNTAX("key min/double max/double [WITHSCORES] [LIMIT:(offset/integer count/integer)]"),
 	 ABOUT("1.0.5", "sorted-set", "@read @sortedset @slow", "Lists members by score")},
 	{"zrangestore", cmd_zrangestore, -5, WRITE | DENYOOM, SCOPE_SLOT,
-	 TWO_KEYS(OW | UPDATE, RO | ACCESS), FEED(SAME), EVENT(STORED, ZSET, "zrangestore"),
+	 TWO_KEYS(OW | UPDATE, RO | ACCESS), FEED(HANDLER), EVENT(STORED, ZSET, "zrangestore"),
 	 SYNTAX("dst/key src/key min max [BYSCORE|BYLEX] [REV] [LIMIT:(offset/integer "
 		"count/integer)]"),
 	 ABOUT("6.2.0", "sorted-set", "@write @sortedset @slow", "Stores a range of a sorted set")},

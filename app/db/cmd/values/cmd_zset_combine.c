@@ -24,7 +24,7 @@ struct merge {
 	enum operation operation;
 	enum aggregate aggregate;
 	bool counts, with_scores; /* ZINTERCARD; WITHSCORES */
-	bool feeds_result;        /* Redis 7.0 would refuse the call */
+	bool feeds_result;        /* some replicas would refuse the call, or get other scores */
 	struct source *sources;
 	uint32_t count;
 	int64_t limit; /* of what is counted; 0: none */
@@ -40,10 +40,9 @@ source_size(const struct source *s)
 }
 
 static int
-compare_sizes(const void *a, const void *b, const void *context)
+compare_sizes(const void *a, const void *b, const void *)
 {
 	uint64_t x = source_size(a), y = source_size(b);
-	(void)context;
 	return (x > y) - (x < y);
 }
 
@@ -95,11 +94,13 @@ take_sources(struct merge *m, struct call *call, uint32_t at, struct resp_writer
 static bool
 take_weights(struct merge *m, const struct span *words, struct resp_writer *w)
 {
-	for (uint32_t i = 0; i < m->count; i++)
+	for (uint32_t i = 0; i < m->count; i++) {
 		if (!double_parse(words[i], &m->sources[i].weight)) {
 			resp_error(w, "ERR weight value is not a float");
 			return false;
 		}
+		m->feeds_result |= !double_is_portable(words[i]);
+	}
 	return true;
 }
 
@@ -207,7 +208,9 @@ is_in_result(struct merge *m, struct member_search *search, const struct item *i
 		if (at == NULL || m->counts)
 			continue;
 		struct item other = tree_item(at);
-		*score = aggregated(m, *score, score_in(m, &m->sources[i], &other));
+		double term = score_in(m, &m->sources[i], &other);
+		m->feeds_result |= isnan(term) != 0; /* Valkey 9.2 counts such a term as 0 */
+		*score = aggregated(m, *score, term);
 	}
 	return true;
 }

@@ -4,6 +4,7 @@
 
 #include <string.h>
 
+#include "app/db/exec/text.h"
 #include "app/db/store/lookahead.h"
 #include "app/db/store/order.h"
 #include "app/db/store/stream_idmp.h"
@@ -157,6 +158,30 @@ members_feed_zset(struct server *server, struct span key)
 		feed_words_end(server, &words);
 	}
 	feed_end(server, mark);
+}
+
+void
+members_feed_numbers(struct server *server, const struct call *call, uint32_t first,
+		     uint32_t numbers)
+{
+	bool are_portable = true;
+	if (!server->feed.on)
+		return;
+	for (uint32_t i = first; i < call->argc; i += numbers + 1)
+		for (uint32_t n = 0; n < numbers; n++)
+			are_portable &= double_is_portable(call->argv[i + n]);
+	if (are_portable)
+		return;
+	struct feed_words words = feed_words_begin(server, call->argv, first);
+	for (uint32_t i = first; i < call->argc; i++) {
+		char text[DOUBLE_TEXT_MAX];
+		struct span word = call->argv[i];
+		double number;
+		if ((i - first) % (numbers + 1) < numbers && double_parse(word, &number))
+			word = (struct span){(const uint8_t *)text, double_format(number, text)};
+		feed_words_add(server, &words, word);
+	}
+	feed_words_end(server, &words);
 }
 
 void

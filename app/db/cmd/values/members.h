@@ -155,5 +155,9 @@ double members_score(const struct item *item);
 bool members_absorb(struct server *server, const struct collection *first, struct collection *other,
 		    struct collection **absorbed);
 /* Feeds the sorted set that a command has stored at this key as DEL and ZADD, in place of the
- * command. It is for options that Redis 7.0 does not have. */
+ * command. It is for calls that some stock servers would refuse, or run with another result. */
 void members_feed_zset(struct server *server, struct span key);
+/* From argv[first] on, a successful call has members, each with so many numbers before it. If one
+ * of them is not double_is_portable(), this feeds the call with decimal numbers instead. */
+void members_feed_numbers(struct server *server, const struct call *call, uint32_t first,
+			  uint32_t numbers);

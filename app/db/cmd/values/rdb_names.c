@@ -22,7 +22,21 @@ rdb_foreign_type(uint8_t type, enum rdb_dialect dialect)
 {
 	if (dialect == RDB_DIALECT_VALKEY)
 		return type == RDB_TYPE_PATH_HASH ? "path hash" : NULL;
-	return type == RDB_TYPE_ARRAY ? "array" : NULL;
+	switch (type) {
+	case RDB_TYPE_ARRAY:
+		return "array";
+	case RDB_TYPE_BITMAP:
+		return "compressed bitmap";
+	case RDB_TYPE_SET_TTL_LISTPACK:
+	case RDB_TYPE_SET_TTL:
+		return "set with member TTLs";
+	case RDB_OP_BLESSED:
+		return "BLESS NO-EVICT";
+	case RDB_OP_KEY_METADATA:
+		return "metadata of a module";
+	default:
+		return NULL;
+	}
 }
 
 void
@@ -42,5 +56,6 @@ rdb_type_name(uint8_t type, enum rdb_dialect dialect, uint64_t module_id,
 	if (strcmp(module, "vectorset") == 0)
 		snprintf(name, RDB_TYPE_NAME_SIZE, "type %u (vector set)", type);
 	else
-		snprintf(name, RDB_TYPE_NAME_SIZE, "type %u (%s%s)", type, kind, module);
+		snprintf(name, RDB_TYPE_NAME_SIZE, "%s %u (%s%s)",
+			 type < RDB_OP_MIN ? "type" : "opcode", type, kind, module);
 }

@@ -10,7 +10,7 @@
 
 /* Writes the 9 characters that a module's ID encodes, such as "ReJSON-RL", and a terminator. */
 void rdb_module_name(uint64_t module_id, char name[RDB_MODULE_NAME_SIZE]);
-/* Returns the name of a type that Redis or Valkey has and this node lacks, or NULL. */
+/* Returns the name of a type or attribute that Redis or Valkey has and this node lacks, or NULL. */
 const char *rdb_foreign_type(uint8_t type, enum rdb_dialect dialect);
 /* Writes a text such as "type 28 (array)". module_id is read only for RDB_TYPE_MODULE. */
 void rdb_type_name(uint8_t type, enum rdb_dialect dialect, uint64_t module_id,

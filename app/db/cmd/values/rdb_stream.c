@@ -77,16 +77,10 @@ write_nodes(struct rdb_writer *w, struct rdb_stream_out *o, struct tree_cursor *
 }
 
 static uint64_t
-entries_added(const struct stream_value *s)
-{
-	return s->added < INT64_MAX ? s->added : INT64_MAX;
-}
-
-static uint64_t
 entries_read(const struct stream_value *s, const struct stream_group *g)
 {
 	uint64_t read = (uint64_t)g->read;
-	return g->read == READ_UNKNOWN || read < entries_added(s) ? read : entries_added(s);
+	return g->read == READ_UNKNOWN || read < s->added ? read : s->added;
 }
 
 static bool
@@ -94,7 +88,7 @@ write_numbers(struct rdb_writer *w, struct rdb_stream_out *o, const struct strea
 {
 	const uint64_t numbers[RDB_STREAM_NUMBERS] = {
 		s->length,    s->last.ms,        s->last.seq,        s->first.ms,
-		s->first.seq, s->max_deleted.ms, s->max_deleted.seq, entries_added(s)};
+		s->first.seq, s->max_deleted.ms, s->max_deleted.seq, s->added};
 	uint64_t number = numbers[o->number++];
 	if (o->number == RDB_STREAM_NUMBERS)
 		o->part = PART_GROUPS;
@@ -445,6 +439,13 @@ take_node(struct allocator *a, struct stream_value *s, struct rdb_stream_in *in,
 	return part_of(stream_add_node(a, s, in->node, item->bytes));
 }
 
+/* Stock servers let a counter pass the greatest number that their commands accept. */
+static uint64_t
+limit_count(uint64_t count)
+{
+	return count < INT64_MAX ? count : INT64_MAX;
+}
+
 /* The length is what the nodes hold: files of a development version of Redis count deleted entries,
  * too, and redis-server opens them. */
 static enum rdb_stream_part
@@ -455,7 +456,8 @@ settle_numbers(struct stream_value *s, const struct rdb_stream_in *in, bool befo
 	if ((s->length == 0 && n[0] != 0) || stream_id_compare(last, s->last) < 0)
 		return RDB_STREAM_BAD;
 	s->last = last;
-	s->added = before_7 ? n[0] : n[7];
+	uint64_t added = before_7 ? n[0] : n[7];
+	s->added = added < s->length ? s->length : limit_count(added);
 	if (!before_7)
 		s->max_deleted = (struct stream_id){n[5], n[6]};
 	return RDB_STREAM_TAKEN;
@@ -485,6 +487,8 @@ take_group_number(struct allocator *a, struct stream_value *s, struct rdb_stream
 	in->expects = EXPECTS_PENDING;
 	in->group.last = (struct stream_id){in->numbers[0], in->numbers[1]};
 	in->group.read = before_7 ? stream_position(s, in->group.last) : (int64_t)in->numbers[2];
+	if (in->group.read < READ_UNKNOWN) /* it has overflowed */
+		in->group.read = (int64_t)s->added;
 	return part_of(group_create(a, s, name, &in->group));
 }
 
@@ -500,7 +504,7 @@ take_pending(struct allocator *a, struct stream_value *s, struct rdb_stream_in *
 		in->entry.delivered_ms = item->time_ms;
 		return RDB_STREAM_TAKEN;
 	default:
-		in->entry.deliveries = item->number;
+		in->entry.deliveries = limit_count(item->number);
 		in->expects = --in->pending > 0 ? EXPECTS_PENDING_ID : EXPECTS_CONSUMERS;
 		return part_of(pending_load(a, s, &in->group, &in->entry));
 	}

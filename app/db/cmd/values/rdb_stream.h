@@ -9,7 +9,7 @@
  * delivery time 0, which lets any consumer claim them at once.
  *
  * Redis 8 refuses a whole file for some states that commands can make. So a node without live
- * entries is left out, entries-added is at most INT64_MAX, and entries-read at most entries-added.
+ * entries is left out, and entries-read is at most entries-added, which stops at INT64_MAX.
  */
 #pragma once
 #include <stddef.h>

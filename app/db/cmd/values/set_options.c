@@ -2,7 +2,7 @@
  * other. */
 #include "app/db/cmd/values/set_options.h"
 
-#include <strings.h>
+#include <stdcountof.h>
 
 #include "app/db/cmd/command.h"
 
@@ -25,12 +25,6 @@ set_take_expiry(struct server *server, const struct call *call, struct set_optio
 		return true;
 	resp_errorf(w, "ERR invalid expire time in '%s' command", call->command->name);
 	return false;
-}
-
-static bool
-is_same_word(struct span a, struct span b)
-{
-	return a.len == b.len && strncasecmp((const char *)a.at, (const char *)b.at, a.len) == 0;
 }
 
 bool
@@ -57,7 +51,7 @@ take_flag(struct span word, unsigned allowed, struct set_options *o)
 		     {"get", SET_GET, 0},
 		     {"keepttl", SET_KEEPTTL, SET_EXPIRE | SET_PERSIST},
 		     {"persist", SET_PERSIST, SET_EXPIRE | SET_KEEPTTL}};
-	for (size_t k = 0; k < sizeof(words) / sizeof(words[0]); k++)
+	for (size_t k = 0; k < countof(words); k++)
 		if ((allowed & words[k].flag) && span_is(word, words[k].word) &&
 		    (o->flags & words[k].excludes) == 0) {
 			o->flags |= words[k].flag;
@@ -91,7 +85,7 @@ take_pair(struct span word, struct span value, unsigned allowed, struct set_opti
 		return !conflicts;
 	}
 	if (!is_unit || (o->flags & (SET_KEEPTTL | SET_PERSIST)) ||
-	    ((o->flags & SET_EXPIRE) && !is_same_word(word, o->unit)))
+	    ((o->flags & SET_EXPIRE) && !span_equal_nocase(word, o->unit)))
 		return false;
 	o->flags |= SET_EXPIRE;
 	o->unit = word;

@@ -3,6 +3,8 @@
  * its replicas report another lag. We feed it after each read, as Valkey does. */
 #include "app/db/cmd/values/stream_effects.h"
 
+#include <stdcountof.h>
+
 #include "app/db/cmd/values/stream_words.h"
 #include "proto/base/assert.h"
 
@@ -65,7 +67,7 @@ feed_claim(struct server *server, const struct group_place *g, const struct stre
 		SPAN("LASTID"),
 		stream_id_text(g->group.last, last),
 	};
-	feed_instead(server, argv, sizeof(argv) / sizeof(argv[0]));
+	feed_instead(server, argv, countof(argv));
 }
 
 void
@@ -94,7 +96,7 @@ feed_idmp_settings(const struct members *m)
 	struct span argv[] = {SPAN("XCFGSET"),       key,
 			      SPAN("IDMP-DURATION"), number_text(d->duration_s, duration),
 			      SPAN("IDMP-MAXSIZE"),  number_text(d->max_ids, size)};
-	feed_newer(m->server, argv, sizeof(argv) / sizeof(argv[0]));
+	feed_newer(m->server, argv, countof(argv));
 }
 
 void
@@ -110,7 +112,7 @@ feed_group_position(struct server *server, const struct group_place *g)
 		SPAN("ENTRIESREAD"),
 		number_text(g->group.read, read),
 	};
-	feed_instead(server, argv, sizeof(argv) / sizeof(argv[0]));
+	feed_instead(server, argv, countof(argv));
 }
 
 void
@@ -118,5 +120,5 @@ feed_new_consumer(struct server *server, const struct group_place *g, struct spa
 {
 	const struct span argv[] = {SPAN("XGROUP"), SPAN("CREATECONSUMER"), g->key, g->name,
 				    consumer};
-	feed_instead(server, argv, sizeof(argv) / sizeof(argv[0]));
+	feed_instead(server, argv, countof(argv));
 }

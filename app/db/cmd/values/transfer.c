@@ -22,7 +22,7 @@
 #define LENGTH_32_SIZE 5u /* of a string's length in an RDB: a mark and 4 bytes */
 #define LENGTH_64_SIZE 9u
 
-enum key_state {
+enum key_state : uint8_t {
 	KEY_WAITS,
 	KEY_SENT,
 	KEY_OFFERED,  /* sent in the first of two formats (rule "Second format") */
@@ -57,15 +57,15 @@ struct transfer {
 	/* answers */
 	struct reply_reader reader;
 	bool wants_auth, wants_select; /* their answers are still to come */
-	bool heard, refused_at_once;   /* AUTH or SELECT failed: nothing is acknowledged */
-	uint32_t answered_key;         /* the first whose answer has not come */
-	uint32_t settled_key;          /* the first that may have to be deleted */
+	bool heard;
+	uint32_t answered_key; /* the first whose answer has not come */
+	uint32_t settled_key;  /* the first that may have to be deleted */
 	bool refused, no_memory;
 	size_t error_len;
 	char error[ERROR_MAX];
 	size_t size; /* of this allocation */
 	uint8_t *payload, *scratch;
-	uint8_t states[]; /* enum key_state, order.count; then payload and scratch */
+	enum key_state states[]; /* order.count; then payload and scratch */
 };
 
 /* ---- creating and freeing ---- */
@@ -85,7 +85,7 @@ set_key(struct transfer *t, uint32_t key, enum key_state state)
 		[KEY_OVER] = 0,
 	};
 	ASSERT((next[t->states[key]] >> state & 1) != 0);
-	t->states[key] = (uint8_t)state;
+	t->states[key] = state;
 }
 
 static bool
@@ -193,7 +193,7 @@ transfer_begin(struct transfer *t, int64_t db)
 	t->wants_select = db != t->order.db;
 	t->piece = t->piece_count = 0;
 	t->piece_sent = 0;
-	t->heard = t->refused_at_once = false;
+	t->heard = false;
 	memset(&t->reader, 0, sizeof(t->reader));
 	t->next_key = t->answered_key;
 	for (uint32_t i = t->answered_key; i < t->order.count; i++)
@@ -425,6 +425,13 @@ lay_out_key(struct transfer *t)
 	return false;
 }
 
+/* See rule "Greeting first". */
+static bool
+awaits_greeting(const struct transfer *t)
+{
+	return t->stage == STAGE_KEYS && (t->wants_auth || t->wants_select);
+}
+
 static bool
 lay_out(struct transfer *t)
 {
@@ -442,6 +449,8 @@ lay_out(struct transfer *t)
 		lay_out_select(t);
 		return true;
 	case STAGE_KEYS:
+		if (awaits_greeting(t))
+			return false;
 		if (lay_out_key(t))
 			return true;
 		if (t->next_key == t->order.count)
@@ -498,7 +507,7 @@ transfer_write(struct transfer *t, uint8_t *at, size_t room)
 bool
 transfer_is_sent(const struct transfer *t)
 {
-	return t->stage == STAGE_END && t->piece == t->piece_count;
+	return (t->stage == STAGE_END || awaits_greeting(t)) && t->piece == t->piece_count;
 }
 
 /* ---- answers ---- */
@@ -521,13 +530,24 @@ keep_error(struct transfer *t, struct span text)
 	t->error_len += n;
 }
 
+static void
+keep_unsent_keys(struct transfer *t)
+{
+	for (; t->next_key < t->order.count; t->next_key++)
+		if (t->states[t->next_key] == KEY_WAITS)
+			set_key(t, t->next_key, KEY_OVER);
+	if (t->stage == STAGE_KEYS)
+		set_stage(t, STAGE_END);
+}
+
 /* Handles a complete answer. Returns false if none was expected. */
 static bool
 on_answer(struct transfer *t, bool error)
 {
 	if (t->wants_auth || t->wants_select) {
 		t->refused |= error;
-		t->refused_at_once |= error;
+		if (error)
+			keep_unsent_keys(t);
 		if (t->wants_auth)
 			t->wants_auth = false;
 		else
@@ -536,7 +556,7 @@ on_answer(struct transfer *t, bool error)
 	}
 	find_unanswered(t);
 	bool expected = t->answered_key < t->next_key;
-	if (expected && error && t->states[t->answered_key] == KEY_OFFERED && !t->refused_at_once) {
+	if (expected && error && t->states[t->answered_key] == KEY_OFFERED) {
 		set_key(t, t->answered_key++, KEY_DECLINED);
 		t->declined++;
 		t->error_len = t->refused ? t->error_len : 0;
@@ -545,8 +565,7 @@ on_answer(struct transfer *t, bool error)
 	t->refused |= error;
 	if (!expected)
 		return false;
-	bool acknowledged = !error && !t->refused_at_once;
-	set_key(t, t->answered_key++, acknowledged ? KEY_ACKNOWLEDGED : KEY_OVER);
+	set_key(t, t->answered_key++, error ? KEY_OVER : KEY_ACKNOWLEDGED);
 	return true;
 }
 

@@ -9,6 +9,8 @@
  *     transfer_settle()              what was acknowledged is deleted here, and fed as DEL
  *     transfer_finish()              the reply; transfer_free(): writers of the keys go on
  *
+ * - Rule "Greeting first". No key is sent before the target has accepted AUTH and SELECT. If it
+ *   refuses one, it would restore the keys as another user, or in another database.
  * - Rule "Delete after the ACK". A key is deleted only after the target has acknowledged it, and
  *   never with COPY.
  * - Rule "Writers wait". From create to free no command changes the keys: writers wait, readers do
@@ -26,8 +28,7 @@
  *   the target too.
  * - Rule "Second format". Valkey and Redis refuse each other's payloads of hashes with field TTLs.
  *   Such a hash is first sent as rdb-field-ttl-format says. If the target refuses it, it is sent in
- *   the other format after all other keys have been settled, so transfer_is_sent() can become false
- *   again.
+ *   the other format after all other keys have been settled.
  *
  * Only the client's lcore uses a transfer. The caller has the connection and the timer.
  * transfer_write() and transfer_settle() lock slots as they need them, and stop at a busy one. The
@@ -70,7 +71,8 @@ enum transfer_end {
 
 /* Marks those of the keys that exist in the selected database as moving, until transfer_free().
  * Returns NULL without memory. */
-struct transfer *transfer_create(struct server *server, const struct transfer_order *order);
+[[nodiscard]] struct transfer *transfer_create(struct server *server,
+					       const struct transfer_order *order);
 void transfer_free(struct transfer *t);
 const struct transfer_order *transfer_order(const struct transfer *t);
 /* Returns how many of the keys were found here. */
@@ -79,12 +81,14 @@ uint32_t transfer_found(const struct transfer *t);
 /* Starts sending on a new or reused connection, which has database db selected, or
  * TRANSFER_DB_UNKNOWN. Commands that were sent before and not answered are sent again. */
 void transfer_begin(struct transfer *t, int64_t db);
-/* Writes the next bytes to send, at most room, and returns their number. 0: all are sent, or a
- * slot is busy. */
+/* Writes the next bytes to send, at most room, and returns their number. 0: transfer_is_sent(), or
+ * a slot is busy. */
 size_t transfer_write(struct transfer *t, uint8_t *at, size_t room);
 /* Consumes the target's replies. Returns false if one is neither a status nor an error, or if they
  * are too many. */
 bool transfer_read(struct transfer *t, struct span in);
+/* Returns whether nothing is left to send for now. Reading and settling can make it false again
+ * (rules "Greeting first" and "Second format"). */
 bool transfer_is_sent(const struct transfer *t);
 bool transfer_is_answered(const struct transfer *t); /* sent, and all answers are here */
 bool transfer_has_answers(const struct transfer *t); /* at least a part of one */

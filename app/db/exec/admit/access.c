@@ -34,6 +34,8 @@ add_keys(struct acl_request *r, const struct command *c, const struct subcommand
 	unsigned first = sub != NULL ? sub->does : c->specs[0].flags;
 	if (first & KEY_VARIABLE)
 		first = c->key_flags(r->argv, r->argc);
+	if (c->shows_values != NULL && c->shows_values(r->argv, r->argc))
+		first |= KEY_ACCESS;
 	unsigned others = first;
 	for (unsigned i = 1; i < KEY_SPECS_MAX && c->specs[i].flags != 0; i++)
 		others = c->specs[i].flags;

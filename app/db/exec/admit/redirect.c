@@ -5,7 +5,6 @@
 
 #include "app/db/exec/admit/set_gate.h"
 #include "app/db/exec/clients/transaction.h"
-#include "app/db/exec/node_role.h"
 #include "app/db/exec/server_internal.h"
 #include "app/db/store/slot_table.h"
 #include "proto/base/compiler.h"
@@ -322,7 +321,7 @@ check_slot(struct server *server, const struct call *call, uint32_t word)
 		return n.crosses || (n.different && n.missing > 0) ? REDIRECT_TRY_AGAIN
 								   : REDIRECT_NONE;
 	case SLOT_REMOTE:
-		return replica_may_read(call) && !group_has_handed_over(server->group)
+		return replica_may_read(call) && !group_has(server->group, STOP_HANDED_OVER)
 			       ? REDIRECT_NONE
 			       : to_owner(&call->conditions);
 	case SLOT_UNOWNED:
@@ -446,27 +445,48 @@ send_waiting_away(const struct server *server, const struct call *call, struct r
 	return true;
 }
 
+static bool
+belongs_on_primary(const struct server *server, const struct call *call, unsigned flags)
+{
+	const struct session *s = call->session;
+	if (!s->follows_redirects || server->config.replicaof_port == 0)
+		return false;
+	bool reads = (flags & COMMAND_READONLY) && !(call->command->traits & TRAIT_RUNS_QUEUE);
+	return (flags & COMMAND_WRITE) || (reads && !(s->flags & SESSION_READONLY));
+}
+
+static bool
+send_to_primary(const struct server *server, const struct call *call, unsigned flags,
+		struct resp_writer *w)
+{
+	if (!belongs_on_primary(server, call, flags))
+		return false;
+	resp_errorf(w, "REDIRECT %s:%u", server->config.replicaof_host,
+		    server->config.replicaof_port);
+	return true;
+}
+
 bool
 redirect_waiting(struct server *server, const struct call *call, bool must_leave,
 		 struct resp_writer *w)
 {
 	if (group_is_replica_set(server->group))
 		return send_waiting_away(server, call, w);
-	if (!server->group->sharded)
-		return redirect_to_primary(server, call, call_flags(call), w);
+	if (!server->group->sharded) /* also during FAILOVER, or it would be disconnected */
+		return send_to_primary(server, call, call_flags(call), w);
 	struct conditions now = conditions_of_slot(server->group->slots, call->key.slot);
 	uint32_t word = now.word, mode = now.mode;
 	enum slot_state state = slot_word_state(word);
 	enum redirect redirect = REDIRECT_NONE;
-	if (node_role(mode) == ROLE_DEMOTING ||
-	    (node_role(mode) == ROLE_PRIMARY && (mode & SLOT_MODE_STEPS_DOWN)))
+	if (role_in(mode) == ROLE_DEMOTING ||
+	    (role_in(mode) == ROLE_PRIMARY && (mode & SLOT_MODE_STEPS_DOWN)))
 		return false; /* the change of role is about to unblock the client */
 	if (!(mode & SLOT_MODE_OK))
 		redirect = REDIRECT_DOWN;
 	else if (state == SLOT_UNOWNED)
 		redirect = REDIRECT_UNOWNED;
 	else if (state == SLOT_REMOTE &&
-		 (must_leave || !is_our_shards(&now) || group_has_handed_over(server->group)))
+		 (must_leave || !is_our_shards(&now) || group_has(server->group, STOP_HANDED_OVER)))
 		redirect = to_owner(&now);
 	if (redirect != REDIRECT_NONE)
 		write_error(server, call, redirect, word, w);
@@ -497,20 +517,21 @@ redirect_has_told_all(struct server *server)
 	return *next == NULL;
 }
 
-/* During FAILOVER writes are paused, and the new primary would still send the client back here.
- * They are also paused after REPLICAOF until the data lcores follow, which must not count. */
+enum redirect_time
+redirect_time_of(const struct server *server, const struct call *call)
+{
+	if (!call->admitted || server->group->sharded ||
+	    !node_acts_as_replica(group_mode(server->group)) ||
+	    !belongs_on_primary(server, call, call_flags(call)))
+		return REDIRECT_NEVER;
+	return server_was_delayed(server, ACTION_REDIRECT) ? REDIRECT_AFTER_FAILOVER
+							   : REDIRECT_AT_ONCE;
+}
+
 bool
 redirect_to_primary(const struct server *server, const struct call *call, unsigned flags,
 		    struct resp_writer *w)
 {
-	const struct session *s = call->session;
-	bool fails_over = server->writes_paused && node_role(call->conditions.mode) == ROLE_REPLICA;
-	if (!s->follows_redirects || fails_over || server->config.replicaof_port == 0)
-		return false;
-	bool reads = (flags & COMMAND_READONLY) && !(call->command->traits & TRAIT_RUNS_QUEUE);
-	if (!(flags & COMMAND_WRITE) && (!reads || (s->flags & SESSION_READONLY)))
-		return false;
-	resp_errorf(w, "REDIRECT %s:%u", server->config.replicaof_host,
-		    server->config.replicaof_port);
-	return true;
+	return !server_was_delayed(server, ACTION_REDIRECT) &&
+	       send_to_primary(server, call, flags, w);
 }

@@ -47,3 +47,7 @@ bool redirect_slot_is_here(const struct server *server, uint16_t slot);
  * CLIENT CAPA, and the call belongs on the primary. flags are those of call_flags(). */
 bool redirect_to_primary(const struct server *server, const struct call *call, unsigned flags,
 			 struct resp_writer *w);
+/* Returns when a call will get that reply. During FAILOVER the new primary would still send the
+ * client back here. */
+enum redirect_time { REDIRECT_NEVER, REDIRECT_AT_ONCE, REDIRECT_AFTER_FAILOVER };
+enum redirect_time redirect_time_of(const struct server *server, const struct call *call);

@@ -12,9 +12,9 @@
 #include "app/db/exec/admit/sync_wait.h"
 #include "app/db/exec/clients/transaction.h"
 #include "app/db/exec/memory.h"
-#include "app/db/exec/node_role.h"
 #include "app/db/exec/server_internal.h"
 #include "app/db/exec/table/subcommand.h"
+#include "app/db/exec/table/unsupported.h"
 #include "app/db/script/interpreter.h"
 #include "app/db/store/slot_table.h"
 #include "proto/base/compiler.h"
@@ -111,6 +111,35 @@ refusal_of_words(const struct call *call)
 	return call_is_authenticated(call) ? REFUSAL_NO_PERMISSION : REFUSAL_NO_AUTH;
 }
 
+/* A service may forward replicas only after PONG. Sentinel sends REPLICAOF in a transaction, whose
+ * commands were checked when they were queued. */
+static NOINLINE enum refusal
+refusal_during_recall(const struct call *call, unsigned flags)
+{
+	if ((flags & COMMAND_LOADING) || call_is(call, "ping"))
+		return REFUSAL_NONE;
+	bool reconfigures = call_is(call, "psync") || call_is(call, "replicaof") ||
+			    call_is(call, "slaveof") || call_is(call, "exec");
+	return stops_refusal(stops_in_mode(0, call->conditions.mode),
+			     reconfigures ? ACTION_RECONFIGURE : ACTION_USE_KEYS);
+}
+
+/* A standalone replica without a copy would answer that keys do not exist. DBSIZE tells no more
+ * than INFO. PING must succeed, or a service that awaits it may never start the primary. A script
+ * is refused at its first access to keys, and a function at once, since its library is missing. */
+static NOINLINE bool
+needs_copy(const struct server *server, const struct call *call)
+{
+	const struct transaction *t = call_transaction(call);
+	unsigned flags = call_flags(call);
+	if ((call->command->traits & TRAIT_RUNS_SCRIPT) && !call_is(call, "fcall") &&
+	    !call_is(call, "fcall_ro"))
+		return false;
+	return server->group->slots == NULL && !(flags & COMMAND_STALE) &&
+	       ((t != NULL ? t->flags : flags) & (COMMAND_READONLY | COMMAND_WRITE)) &&
+	       !call_is(call, "dbsize");
+}
+
 /*
  * Applies the refusals of cluster nodes and replicas, in Redis's order. Redirections come first,
  * since a client that has to go elsewhere need not wait for us; they alone are written to w here. A
@@ -126,69 +155,55 @@ refusal_of_role(struct server *server, struct call *call, unsigned flags, struct
 	if (group_is_replica_set(group) && set_role_stops(call))
 		return REFUSAL_SENT_AWAY;
 	uint32_t mode = call->conditions.mode;
+	if (mode & SLOT_MODE_RECALLS)
+		return refusal_during_recall(call, flags);
 	if (!group->sharded && !server->config.replica_serve_stale_data)
 		mode |= SLOT_MODE_STALE_REFUSED;
 	bool replica = node_acts_as_replica(mode);
 	if (replica && !group->sharded && redirect_to_primary(server, call, flags, w))
 		return REFUSAL_REDIRECTED;
 	if ((flags & COMMAND_WRITE) &&
-	    ((replica && server->config.replica_read_only) || node_role(mode) == ROLE_PROMOTING))
+	    ((replica && server->config.replica_read_only) || role_in(mode) == ROLE_PROMOTING))
 		return REFUSAL_READ_ONLY;
 	if (replica && (mode & SLOT_MODE_STALE_REFUSED) && !(mode & SLOT_MODE_LINK_UP) &&
 	    !(flags & COMMAND_STALE))
 		return REFUSAL_STALE;
 	if ((mode & SLOT_MODE_LOADING) && !(flags & COMMAND_LOADING))
 		return REFUSAL_LOADING;
+	if (replica && (mode & SLOT_MODE_NO_COPY) && needs_copy(server, call))
+		return REFUSAL_LOADING;
 	return REFUSAL_NONE;
 }
 
-/* CLUSTER RESET needs an empty primary, so an operator may empty one that will never hear its
- * shard. The commands of a transaction were checked when they were queued. */
-static bool
-needs_decision(const struct call *call, unsigned flags)
+static uint32_t
+actions_of(const struct call *call, unsigned flags)
 {
-	return (flags & COMMAND_WRITE) &&
-	       !(call->command->traits & (TRAIT_EMPTIES | TRAIT_RUNS_QUEUE));
+	return (flags & COMMAND_ALLOW_BUSY ? 0 : ACTION_COMMAND) |
+	       (flags & COMMAND_LOADING ? 0 : ACTION_USE_KEYS) |
+	       (flags & COMMAND_READONLY ? ACTION_READ : 0) |
+	       (flags & COMMAND_WRITE ? ACTION_WRITE : 0) |
+	       (call->command->traits & TRAIT_PROBES ? ACTION_PROBE : 0);
+}
+
+/* The commands of a transaction were checked against the history when they were queued. */
+static uint32_t
+stops_of_call(const struct server *server, const struct call *call)
+{
+	uint32_t stops = call->conditions.stops;
+	if (call->command->traits & TRAIT_RUNS_QUEUE)
+		stops &= ~STOP_OWES_HISTORY;
+	return (stops & STOP_NO_SYNC) && !sync_applies(server, call) ? stops & ~STOP_NO_SYNC
+								     : stops;
 }
 
 static enum refusal
-refusal_when_closed(const struct server *server, const struct call *call, unsigned flags)
+refusal_of_stops(const struct server *server, const struct call *call, unsigned flags)
 {
-	uint32_t closed = call->conditions.closed;
 	if (call->session->flags & SESSION_PRIMARY) /* or the file that is being loaded */
 		return REFUSAL_NONE;
 	if (group_is_replica_set(server->group) && set_shard_stops(call))
 		return REFUSAL_SENT_AWAY;
-	if ((closed & GROUP_LOADING) && !(flags & COMMAND_LOADING))
-		return REFUSAL_LOADING;
-	if ((closed & GROUP_UNDECIDED) && needs_decision(call, flags))
-		return REFUSAL_UNDECIDED;
-	if ((closed & GROUP_AOF_FAILED) &&
-	    ((flags & COMMAND_WRITE) || (call->command->traits & TRAIT_PROBES)))
-		return REFUSAL_AOF_FAILED;
-	if (sync_stops(server, call, flags, closed))
-		return REFUSAL_NO_SYNC_REPLICAS;
-	if (closed < GROUP_BUSY || (flags & COMMAND_ALLOW_BUSY))
-		return REFUSAL_NONE;
-	return REFUSAL_BUSY;
-}
-
-/* Returns whether there are fewer good replicas than min-replicas-to-write. */
-static bool
-lacks_replicas(const struct server *server, const struct call *call)
-{
-	const struct config *config = &server->config;
-	return config->min_replicas_to_write > 0 && config->min_replicas_max_lag_s > 0 &&
-	       call->conditions.good_replicas < config->min_replicas_to_write;
-}
-
-/* stop-writes-on-bgsave-error makes sure that a failed save does not go unnoticed. */
-static bool
-lacks_disk(const struct server *server, const struct call *call)
-{
-	const struct config *config = &server->config;
-	return call->conditions.save_failed && config->stop_writes_on_bgsave_error &&
-	       config->save_points.count > 0;
+	return stops_refusal(stops_of_call(server, call), actions_of(call, flags));
 }
 
 static ALWAYS_INLINE void
@@ -231,11 +246,11 @@ refusal_of_write(struct server *server, struct call *call, unsigned flags)
 		return REFUSAL_NO_MEMORY;
 	if ((!writes && (traits & runs_others)) || (call->session->flags & SESSION_PRIMARY))
 		return REFUSAL_NONE;
-	if (lacks_disk(server, call))
-		return REFUSAL_SAVE_FAILED;
-	if ((flags & COMMAND_WRITE) && lacks_replicas(server, call))
-		return REFUSAL_NO_REPLICAS;
-	return REFUSAL_NONE;
+	const struct conditions *c = &call->conditions;
+	uint32_t stops = stops_of_directives(&server->config, c->save_failed, c->good_replicas);
+	return stops != 0
+		       ? stops_refusal(stops, flags & COMMAND_WRITE ? ACTION_WRITE : ACTION_PROBE)
+		       : REFUSAL_NONE;
 }
 
 /* In RESP2 a reply looks like a message, so a subscriber may run only a few commands. */
@@ -279,8 +294,9 @@ refusal_by_script(struct server *server, struct call *call, struct resp_writer *
 		return refusal;
 	if (only_listens(call))
 		return REFUSAL_SUBSCRIBED;
-	bool loads = atomic_load(&server->group->closed) & GROUP_LOADING;
-	return loads && !(call_flags(call) & COMMAND_LOADING) ? REFUSAL_LOADING : REFUSAL_BUSY;
+	uint32_t actions = ACTION_COMMAND | (actions_of(call, call_flags(call)) & ACTION_USE_KEYS);
+	return stops_refusal(stops_written(server->group) | STOP_BUSY,
+			     actions); /* it may be over */
 }
 
 /* Every request comes through here, so a feature that is not in use may cost a test of flags. */
@@ -306,10 +322,9 @@ refusal_of(struct server *server, struct call *call, struct resp_writer *w)
 		refusal = refusal_of_role(server, call, flags, w);
 	if (refusal != REFUSAL_NONE)
 		return refusal;
-	call->conditions.closed = atomic_load_explicit(&group->closed, memory_order_acquire) &
-				  ~(uint32_t)call->passed;
-	if (__builtin_expect(call->conditions.closed != 0, false))
-		refusal = refusal_when_closed(server, call, flags);
+	call->conditions.stops = stops_written(group) & ~call->passed;
+	if (__builtin_expect(call->conditions.stops != 0, false))
+		refusal = refusal_of_stops(server, call, flags);
 	if (refusal == REFUSAL_NONE)
 		refusal = refusal_of_write(server, call, flags);
 	if (refusal == REFUSAL_NONE &&
@@ -319,33 +334,6 @@ refusal_of(struct server *server, struct call *call, struct resp_writer *w)
 }
 
 /* ---- errors ---- */
-
-static const struct {
-	const char *name;
-	const char *commands; /* one that ends in a dot is a prefix */
-} features[] = {
-	{"arrays", "arcount ardel ardelrange arget argetrange argrep arinfo arinsert arlastitems "
-		   "arlen armget armset arnext arop arring arscan arseek arset"},
-	{"vector sets", "vadd vcard vdim vemb vgetattr vinfo vismember vlinks vrandmember vrange "
-			"vrem vsetattr vsim"},
-	{"modules", "bf. cf. cms. ft. json. tdigest. topk. ts."},
-	{"the tracking of hot keys", "hotkeys"},
-};
-
-/* Returns the feature of Redis 8 that an unsupported command belongs to, or NULL. */
-static const char *
-unsupported_feature(struct span command)
-{
-	for (size_t i = 0; i < sizeof(features) / sizeof(features[0]); i++)
-		for (const char *name = features[i].commands; *name != '\0';) {
-			size_t len = strcspn(name, " ");
-			bool fits = name[len - 1] == '.' ? command.len > len : command.len == len;
-			if (fits && strncasecmp(name, (const char *)command.at, len) == 0)
-				return features[i].name;
-			name += len + (name[len] == ' ');
-		}
-	return NULL;
-}
 
 static void
 reply_unknown(struct call *call, struct resp_writer *w)
@@ -360,12 +348,12 @@ reply_unknown(struct call *call, struct resp_writer *w)
 	}
 	args[len < sizeof(args) ? len : sizeof(args) - 1] = '\0';
 	int shown = call->argv[0].len < 128 ? (int)call->argv[0].len : 128;
-	const char *feature = unsupported_feature(call->argv[0]);
+	const struct unsupported_feature *feature = unsupported_feature_of(call->argv[0]);
 	/* Clients that probe for a feature look for the beginning of the usual error. */
 	resp_errorf(w, "ERR unknown command '%.*s', %s %s", shown, (const char *)call->argv[0].at,
 		    feature != NULL ? "because Pollis does not support"
 				    : "with args beginning with:",
-		    feature != NULL ? feature : args);
+		    feature != NULL ? feature->name : args);
 }
 
 static void
@@ -497,9 +485,13 @@ refusal_when_stale(struct server *server, const struct call *call)
 	bool refused = server->group->sharded ? (mode & SLOT_MODE_STALE_REFUSED) != 0
 					      : !server->config.replica_serve_stale_data;
 	bool stale = node_acts_as_replica(mode) && !(mode & SLOT_MODE_LINK_UP);
-	if (!stale || !refused || (call_flags(call) & COMMAND_STALE) ||
+	if (!stale || (call_flags(call) & COMMAND_STALE) ||
 	    (call->session->flags & SESSION_PRIMARY))
 		return NULL;
+	if (!refused)
+		return (mode & SLOT_MODE_NO_COPY) && needs_copy(server, call)
+			       ? count(server, REFUSAL_LOADING)
+			       : NULL;
 	return refuse_in_script(server, REFUSAL_STALE,
 				"ERR Can not execute the command on a stale replica");
 }
@@ -511,23 +503,19 @@ refusal_of_script_write(struct server *server, const struct call *call)
 	if (!(call_flags(call) & COMMAND_WRITE) || (call->session->flags & SESSION_PRIMARY))
 		return NULL;
 	if ((node_acts_as_replica(mode) && server->config.replica_read_only) ||
-	    node_role(mode) == ROLE_PROMOTING)
+	    role_in(mode) == ROLE_PROMOTING)
 		return count(server, REFUSAL_READ_ONLY);
-	if (lacks_disk(server, call))
-		return count(server, REFUSAL_SAVE_FAILED);
-	if (call->conditions.closed & GROUP_UNDECIDED)
-		return count(server, REFUSAL_UNDECIDED);
-	if (call->conditions.closed & GROUP_AOF_FAILED)
-		return count(server, REFUSAL_AOF_FAILED);
-	if (sync_stops(server, call, COMMAND_WRITE, call->conditions.closed))
-		return count(server, REFUSAL_NO_SYNC_REPLICAS);
-	return lacks_replicas(server, call) ? count(server, REFUSAL_NO_REPLICAS) : NULL;
+	const struct conditions *c = &call->conditions;
+	uint32_t stops = stops_of_call(server, call) |
+			 stops_of_directives(&server->config, c->save_failed, c->good_replicas);
+	enum refusal refusal = stops_refusal(stops, ACTION_WRITE);
+	return refusal != REFUSAL_NONE ? count(server, refusal) : NULL;
 }
 
 ALWAYS_INLINE bool
 server_is_busy(const struct server *server)
 {
-	return atomic_load_explicit(&server->group->closed, memory_order_acquire) >= GROUP_BUSY;
+	return (stops_written(server->group) & STOP_BUSY) != 0;
 }
 
 ALWAYS_INLINE bool

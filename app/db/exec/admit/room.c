@@ -21,10 +21,9 @@ number_of(struct span word, size_t skip)
 }
 
 uint64_t
-room_end_of_bitfield(const struct call *call, size_t len)
+room_end_of_bitfield(const struct call *call, size_t)
 {
 	uint64_t end = 0;
-	(void)len;
 	for (uint32_t i = 2; i + 3 < call->argc; i++) {
 		if (!span_is(call->argv[i], "set") && !span_is(call->argv[i], "incrby"))
 			continue;
@@ -45,16 +44,14 @@ room_end_of_append(const struct call *call, size_t len)
 }
 
 uint64_t
-room_end_of_setrange(const struct call *call, size_t len)
+room_end_of_setrange(const struct call *call, size_t)
 {
-	(void)len;
 	return call->argv[3].len > 0 ? number_of(call->argv[2], 0) + call->argv[3].len : 0;
 }
 
 uint64_t
-room_end_of_setbit(const struct call *call, size_t len)
+room_end_of_setbit(const struct call *call, size_t)
 {
-	(void)len;
 	return number_of(call->argv[2], 0) / 8 + 1;
 }
 

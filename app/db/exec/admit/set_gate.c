@@ -4,22 +4,19 @@
 
 #include "app/db/exec/admit/sync_wait.h"
 #include "app/db/exec/clients/transaction.h"
-#include "app/db/exec/node_role.h"
 #include "app/db/exec/server_internal.h"
-
-#define GROUP_NO_WRITES (GROUP_NO_SYNC_WRITES | GROUP_UNDECIDED)
 
 /* ---- the node ---- */
 
 static enum set_state
 state_of(uint32_t mode, uint32_t word)
 {
-	if (node_role(mode) == ROLE_REPLICA)
+	if (role_in(mode) == ROLE_REPLICA)
 		return (mode & SLOT_MODE_SETTLED) && !(mode & SLOT_MODE_NO_COPY) ? SET_REPLICA
 										 : SET_CATCHING_UP;
-	if (node_role(mode) == ROLE_DEMOTING || (mode & SLOT_MODE_STEPS_DOWN))
+	if (role_in(mode) == ROLE_DEMOTING || (mode & SLOT_MODE_STEPS_DOWN))
 		return SET_CATCHING_UP;
-	if (node_role(mode) == ROLE_PROMOTING)
+	if (role_in(mode) == ROLE_PROMOTING)
 		return SET_WAITING;
 	if (slot_word_state(word) != SLOT_LOCAL)
 		return SET_NEW;
@@ -31,7 +28,7 @@ set_state_of(const struct server_group *group)
 {
 	uint32_t word = slot_table_get(group->slots, SET_SLOT);
 	enum set_state state = state_of(slot_table_mode(group->slots), word);
-	bool is_stopped = (atomic_load(&group->closed) & (GROUP_NO_WRITES | GROUP_LOADING)) != 0;
+	bool is_stopped = !stops_allow(stops_written(group), ACTION_LEAD_SET | ACTION_USE_KEYS);
 	return state == SET_PRIMARY && is_stopped ? SET_WAITING : state;
 }
 
@@ -78,11 +75,10 @@ set_role_stops(const struct call *call)
 bool
 set_shard_stops(const struct call *call)
 {
-	uint32_t closed = call->conditions.closed;
-	if (state_for(call) != SET_PRIMARY || !uses_data(call))
-		return false;
-	return (closed & GROUP_NO_SYNC_READS) ||
-	       ((closed & GROUP_NO_WRITES) && (sync_wait_flags(call) & COMMAND_WRITE));
+	uint32_t actions =
+		ACTION_READ | (sync_wait_flags(call) & COMMAND_WRITE ? ACTION_LEAD_SET : 0);
+	return state_for(call) == SET_PRIMARY && uses_data(call) &&
+	       !stops_allow(call->conditions.stops, actions);
 }
 
 bool

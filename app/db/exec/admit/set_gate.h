@@ -4,7 +4,7 @@
  *     the node is       a data command, with or without keys
  *     SET_PRIMARY       runs
  *     SET_REPLICA       is treated as by a standalone replica
- *     SET_WAITING       waits for config_shard_wait_ms() (sync_wait.h), and is then sent away
+ *     SET_WAITING       waits until its deadline (sync_wait.h), and is then sent away
  *     SET_NEW           is sent away
  *     SET_CATCHING_UP   is sent away
  *

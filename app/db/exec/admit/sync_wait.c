@@ -4,10 +4,10 @@
 #include "app/db/config/set_settings.h"
 #include "app/db/exec/admit/redirect.h"
 #include "app/db/exec/clients/transaction.h"
-#include "app/db/exec/node_role.h"
 #include "app/db/exec/server_internal.h"
 #include "app/db/store/slot_table.h"
 #include "proto/base/compiler.h"
+#include "proto/base/elapsed.h"
 
 #define BUSY_SHARE 4u /* a script is long after this part of the timeout */
 
@@ -30,13 +30,10 @@ prepares_new_primary(const struct server_group *group, const struct call *call)
 
 /* A replica's reads are not stopped, except in the slots that it is just taking over. */
 bool
-sync_stops(const struct server *server, const struct call *call, unsigned flags, uint32_t closed)
+sync_applies(const struct server *server, const struct call *call)
 {
 	const struct conditions *c = &call->conditions;
-	unsigned stopped = (closed & GROUP_NO_SYNC_WRITES ? COMMAND_WRITE : 0) |
-			   (closed & GROUP_NO_SYNC_READS ? COMMAND_READONLY : 0);
-	if ((flags & stopped) == 0 || (call->session->flags & SESSION_PRIMARY) ||
-	    prepares_new_primary(server->group, call))
+	if ((call->session->flags & SESSION_PRIMARY) || prepares_new_primary(server->group, call))
 		return false;
 	return !node_acts_as_replica(c->mode) || (server->group->sharded && call->key.at != NULL &&
 						  slot_word_state(c->word) == SLOT_LOCAL);
@@ -47,14 +44,26 @@ sync_stops(const struct server *server, const struct call *call, unsigned flags,
 static uint64_t
 timeout_us(const struct server *server)
 {
-	return config_shard_wait_ms(&server->config) * UINT64_C(1000);
+	return server->config.cluster_node_timeout_ms * UINT64_C(1000);
 }
 
 uint64_t
 sync_wait_deadline(const struct server *server, uint64_t since_us)
 {
-	uint64_t busy_us = atomic_load(&server->group->sync_waits.busy_us);
-	return (since_us > busy_us ? since_us : busy_us) + timeout_us(server);
+	const struct sync_waits *waits = &server->group->sync_waits;
+	uint64_t limit_us = greater(since_us, atomic_load(&waits->busy_us)) + timeout_us(server);
+	if (!group_is_replica_set(server->group))
+		return limit_us;
+	uint64_t silence_us = config_shard_wait_ms(&server->config) * UINT64_C(1000);
+	uint64_t silent_since_us = greater(since_us, atomic_load(&waits->heard_us));
+	return sooner(silent_since_us + silence_us, greater(limit_us, since_us + silence_us));
+}
+
+void
+sync_wait_note_heard(struct server_group *group, uint64_t heard_us)
+{
+	if (heard_us > atomic_load(&group->sync_waits.heard_us))
+		atomic_store(&group->sync_waits.heard_us, heard_us);
 }
 
 static void
@@ -103,8 +112,10 @@ sync_wait_state(const struct server *server)
 {
 	const struct server_group *group = server->group;
 	uint64_t generation = group->slots != NULL ? atomic_load(&group->slots->generation) : 0;
-	uint32_t closed = atomic_load(&group->closed) & (GROUP_NO_SYNC | GROUP_LOADING);
-	return generation << 32 | group_mode(group) << 16 | closed << 8 |
+	uint32_t stops = stops_written(group);
+	return generation << 32 | group_mode(group) << 16 |
+	       (stops & STOP_NO_SYNC) / STOP_NO_SYNC_WRITES << 7 |
+	       stops_allow(stops, ACTION_USE_KEYS) << 6 |
 	       phase_of(server, &group->sync_waits.writes_since_us) << 4 |
 	       phase_of(server, &group->sync_waits.reads_since_us) << 2 |
 	       (unsigned)atomic_load(&group->lacks_only_sync_set) << 1 | 1;
@@ -138,13 +149,17 @@ sync_wait_begin(struct server *server, const struct call *call)
 }
 
 static NOINLINE bool
-awaits_sync(struct server *server, struct call *call, uint32_t closed)
+awaits_sync(struct server *server, struct call *call, uint32_t stops)
 {
-	if (!call->admitted || (closed & GROUP_LOADING) || (call->session->flags & SESSION_REPLICA))
+	if (!call->admitted || !stops_allow(stops, ACTION_USE_KEYS) ||
+	    (call->session->flags & SESSION_REPLICA))
 		return false;
 	unsigned flags = sync_wait_flags(call);
+	uint32_t actions = (flags & COMMAND_WRITE ? ACTION_WRITE : 0) |
+			   (flags & COMMAND_READONLY ? ACTION_READ : 0);
 	redirect_read_conditions(server, call);
-	return sync_stops(server, call, flags, closed) && !redirect_is_certain(server, call) &&
+	return !stops_allow(stops & STOP_NO_SYNC, actions) && sync_applies(server, call) &&
+	       !redirect_is_certain(server, call) &&
 	       phase_of(server, since_of(server, flags)) != TIMED_OUT;
 }
 
@@ -152,8 +167,8 @@ awaits_sync(struct server *server, struct call *call, uint32_t closed)
 ALWAYS_INLINE bool
 call_awaits_sync(struct server *server, struct call *call)
 {
-	uint32_t closed = atomic_load_explicit(&server->group->closed, memory_order_acquire);
-	call->passed = ~closed & GROUP_NO_SYNC;
-	return __builtin_expect((closed & GROUP_NO_SYNC) != 0, false) &&
-	       awaits_sync(server, call, closed);
+	uint32_t stops = stops_written(server->group);
+	call->passed = ~stops & STOP_NO_SYNC;
+	return __builtin_expect((stops & STOP_NO_SYNC) != 0, false) &&
+	       awaits_sync(server, call, stops);
 }

@@ -362,7 +362,7 @@ blocked_clients_serve(struct server *server)
 	struct watched_key *k;
 	while ((k = TAILQ_FIRST(ready)) != NULL) {
 		TAILQ_REMOVE(ready, k, ready_link);
-		if (group_must_exit(server->group) || !serve_key(server, k)) {
+		if (group_has(server->group, STOP_MUST_EXIT) || !serve_key(server, k)) {
 			defer(server, k);
 			continue;
 		}
@@ -380,7 +380,7 @@ serve_deferred(struct server *server)
 	TAILQ_CONCAT(&keys, &server->blocked_clients.deferred, ready_link);
 	while ((k = TAILQ_FIRST(&keys)) != NULL) {
 		TAILQ_REMOVE(&keys, k, ready_link);
-		if (server->writes_paused || !server_lock(server, k->slot)) {
+		if (server_was_delayed(server, ACTION_CHANGE) || !server_lock(server, k->slot)) {
 			defer(server, k);
 			continue;
 		}
@@ -391,7 +391,7 @@ serve_deferred(struct server *server)
 	}
 }
 
-/* Makes the key ready if it has something for the client by now. Other members change a place
+/* Makes the key ready if it has something for the client by now. Other servers change a place
  * under the lock of its slot. */
 static void
 poll_place(struct server *server, const struct blocked_client_place *place)
@@ -446,7 +446,7 @@ blocked_clients_tick(struct server *server, bool rounds)
 {
 	struct blocked_clients *all = &server->blocked_clients;
 	struct wheel_node *node;
-	blocked_clients_serve(server); /* with one member: keys that expiry has made ready */
+	blocked_clients_serve(server); /* with one server: keys that expiry has made ready */
 	if (rounds && all->swept == NULL)
 		all->swept = LIST_FIRST(&all->waiting);
 	sweep_clients(server);
@@ -498,7 +498,7 @@ blocked_clients_end_all(struct server *server, enum unblock_reason reason)
 {
 	struct blocked_client *t;
 	for (unsigned i = 0; i < server->group->count; i++)
-		LIST_FOREACH (t, &server->group->members[i]->blocked_clients.waiting, link)
+		LIST_FOREACH (t, &server->group->servers[i]->blocked_clients.waiting, link)
 			if (!redirect_if_moved(server, t, needs_primary(server, t->call)))
 				blocked_client_end(server, t, reason);
 }

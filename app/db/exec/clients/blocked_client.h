@@ -5,7 +5,7 @@
  *                                                             writing command or transaction
  *     timeout, CLIENT UNBLOCK,   --> blocked_client_end()     writes the reply that says why
  *     role change, disconnect
- *     in either case             --> blocked_clients_answered() on the member that replied, then
+ *     in either case             --> blocked_clients_answered() on the server that replied, then
  *                                    blocked_client_leave() on the client's own, its home
  *
  * - Clients are served in the order in which they began to wait for a key; of several keys, the
@@ -55,7 +55,7 @@ typedef bool (*blocked_client_test)(const struct server *server,
 
 struct blocked_client {
 	LIST_ENTRY(blocked_client) link;            /* of home */
-	STAILQ_ENTRY(blocked_client) answered_link; /* of the member that has claimed it */
+	STAILQ_ENTRY(blocked_client) answered_link; /* of the server that has claimed it */
 	struct wheel_node alarm;
 	struct call *call; /* stays where it is, with its arguments, until it is answered */
 	struct resp_writer *writer;
@@ -69,7 +69,7 @@ struct blocked_client {
 	bool waits;           /* until blocked_client_leave(); only home uses it */
 	bool silent;          /* CLIENT REPLY OFF or SKIP */
 	bool gone;            /* it was ended with UNBLOCK_GONE */
-	_Atomic bool claimed; /* some member has written its reply, or is writing it */
+	_Atomic bool claimed; /* some server has written its reply, or is writing it */
 };
 
 TAILQ_HEAD(ready_list, watched_key);
@@ -81,7 +81,7 @@ struct blocked_clients {
 	_Atomic uint64_t count;       /* those that are not claimed */
 	uint64_t others;              /* clients that wait, other than for keys */
 	struct wheel alarms;
-	/* These are about any member's. */
+	/* These are about any server's. */
 	STAILQ_HEAD(, blocked_client) answered;
 	struct ready_list ready;    /* keys that this server has changed, and still holds */
 	struct ready_list deferred; /* keys whose clients wait for a busy lock or for MIGRATE */
@@ -130,7 +130,7 @@ void blocked_clients_init(struct server *server);
 void blocked_clients_free(struct server *server);
 /*
  * Lets a call block. Call it before call_execute(); afterwards blocked_client->waits tells whether
- * the call has blocked. If so, other members may use all three arguments and the call's session,
+ * the call has blocked. If so, other servers may use all three arguments and the call's session,
  * which must stay in place until blocked_client_leave() has returned true.
  */
 void blocked_client_give(struct blocked_client *blocked_client, struct call *call,
@@ -141,7 +141,7 @@ void blocked_clients_serve(struct server *server);
  * it was claimed already. server is its home, or the actor of a barrier. */
 bool blocked_client_end(struct server *server, struct blocked_client *blocked_client,
 			enum unblock_reason reason);
-/* The next three are for clients of any member. With several, call them inside a barrier. The first
+/* The next three are for clients of any server. With several, call them inside a barrier. The first
  * returns false if the client is not blocked. The second ends its wait if it has SESSION_CLOSE_NOW,
  * so that it takes no element before its lcore gets to close it. */
 bool blocked_client_unblock(struct server *server, const struct session *session,

@@ -101,7 +101,7 @@ totals_of(const struct server_group *group)
 {
 	struct totals all = {0};
 	for (unsigned i = 0; i < group->count; i++) {
-		const struct client_memory *m = &group->members[i]->client_memory;
+		const struct client_memory *m = &group->servers[i]->client_memory;
 		all.bytes += counter_read(&m->bytes);
 		all.buffers += counter_read(&m->buffers);
 		all.classes |= counter_read(&m->classes);
@@ -124,7 +124,7 @@ client_memory_will_shrink(const struct server *server)
 {
 	bool will = is_over(server);
 	for (unsigned i = 0; i < server->group->count; i++)
-		will |= atomic_load(&server->group->members[i]->client_memory.frees);
+		will |= atomic_load(&server->group->servers[i]->client_memory.frees);
 	return will;
 }
 

@@ -4,7 +4,7 @@
  * - A client's *buffers* are its input, its output and its queued transaction. Each of them, its
  *   watched keys and its subscriptions count from CLIENT_COUNTED_MIN bytes on. Replicas,
  *   migrations and clients with CLIENT NO-EVICT do not count.
- * - Rule "Largest clients first". While the sum over all members exceeds maxmemory-clients, the
+ * - Rule "Largest clients first". While the sum over all servers exceeds maxmemory-clients, the
  *   largest clients are evicted, and no key is until their memory has been freed. Sizes are
  *   compared by their powers of two.
  * - While memory_is_short() and buffers hold more than 1/16 of the capacity, their clients are
@@ -26,7 +26,7 @@
 struct server;
 struct session;
 
-struct client_memory { /* of one member; the others read the atomic fields */
+struct client_memory { /* of one server; the others read the atomic fields */
 	_Atomic uint64_t bytes;
 	uint64_t buffered;        /* the part that is in buffers */
 	_Atomic uint64_t buffers; /* at most so many of them are not references to values */
@@ -43,9 +43,9 @@ void client_memory_note_part(struct session *session, uint64_t bytes);
 void client_memory_forget(struct server *server, struct session *session);
 /* Returns whether the memory of clients is about to be freed (rule "Largest clients first"). */
 bool client_memory_will_shrink(const struct server *server);
-/* Call it in the turn after client_memory_evict(), once this member has settled its account. */
+/* Call it in the turn after client_memory_evict(), once this server has settled its account. */
 void client_memory_settled(struct server *server);
-/* Returns the bytes of all members' client buffers, which no eviction of keys can free. */
+/* Returns the bytes of all servers' client buffers, which no eviction of keys can free. */
 uint64_t client_memory_buffers(const struct server *server);
 /* Returns how far a session's buffer of so many bytes may overdraw when it grows by more (rule
  * "Room for others"). */

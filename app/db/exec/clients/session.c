@@ -124,11 +124,11 @@ session_close(struct server *server, struct session *session)
 }
 
 struct session *
-session_find(const struct server_group *group, uint64_t id, unsigned *member)
+session_find(const struct server_group *group, uint64_t id, unsigned *number)
 {
-	for (*member = 0; *member < group->count; ++*member) {
+	for (*number = 0; *number < group->count; ++*number) {
 		struct chain_node *n =
-			chain_table_find_number(&group->members[*member]->sessions.by_id, id);
+			chain_table_find_number(&group->servers[*number]->sessions.by_id, id);
 		if (n != NULL)
 			return (void *)((char *)n - offsetof(struct session, by_id));
 	}

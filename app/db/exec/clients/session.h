@@ -63,7 +63,7 @@ enum session_flag {
 };
 
 /* What a client waits for; its next commands wait with it. */
-enum session_wait {
+enum session_wait : uint8_t {
 	WAIT_NONE,
 	WAIT_CALL,    /* its command runs apart or on another lcore, or MIGRATE sends keys */
 	WAIT_BARRIER, /* they run when all data lcores stand still */
@@ -92,7 +92,7 @@ struct session {
 	/* Every command uses these fields, so they come first (SESSION_HOT_SIZE). */
 	uint32_t flags;           /* enum session_flag */
 	uint8_t protocol;         /* 2 or 3 */
-	uint8_t wait;             /* enum session_wait; written by session_set_wait() only */
+	enum session_wait wait;   /* written by session_set_wait() only */
 	uint16_t db;              /* SELECT */
 	const char *last_command; /* "config|get"; NULL: none */
 	uint64_t active_ms;
@@ -125,8 +125,8 @@ struct session {
 	uint16_t replica_port;   /* REPLCONF listening-port */
 	uint8_t replica_version; /* REPLCONF version: its major number; 0: not sent */
 	uint8_t replica_capa;    /* enum replica_capa */
-	uint8_t transport;       /* enum transport */
-	bool is_loopback;        /* its peer has an address such as 127.0.0.1 */
+	enum transport transport;
+	bool is_loopback; /* its peer has an address such as 127.0.0.1 */
 	/* These come from the server's allocator, or are NULL. They may have any length. */
 	char *name, *lib_name, *lib_version;
 	/* REPLCONF ip-address and set-cluster-node-id, also from the allocator or NULL. */
@@ -220,9 +220,9 @@ bool session_rename(struct server *server, char **name, struct span to);
 void session_replicates(struct server *server, struct session *session);
 /* Unlinks a session, and ends its transaction and subscriptions. The caller frees the struct. */
 void session_close(struct server *server, struct session *session);
-/* Returns the client with this id and sets *member to its member, or returns NULL. With several
- * members, call it inside a barrier. */
-struct session *session_find(const struct server_group *group, uint64_t id, unsigned *member);
+/* Returns the client with this id and sets *number to that of its server, or returns NULL. With
+ * several servers, call it inside a barrier. */
+struct session *session_find(const struct server_group *group, uint64_t id, unsigned *number);
 /* Returns whether this transition between wait states is allowed. */
 bool session_may_wait(enum session_wait from, enum session_wait to);
 /* Changes the wait state. session_may_wait() must allow the transition. */

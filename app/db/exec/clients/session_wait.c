@@ -27,7 +27,7 @@ void
 session_set_wait(struct session *session, enum session_wait wait)
 {
 	DASSERT(session_may_wait(session->wait, wait));
-	session->wait = (uint8_t)wait;
+	session->wait = wait;
 }
 
 bool

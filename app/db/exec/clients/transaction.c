@@ -403,7 +403,7 @@ run_queue(struct server *server, struct call *call, struct resp_writer *w)
 			call_run(server, &q->call, w);
 		if (w->errors != before)
 			server_count_error(server, w->error);
-		if (w->failed && group_must_exit(server->group)) { /* a script was ended halfway */
+		if (w->failed && group_has(server->group, STOP_MUST_EXIT)) { /* it ended halfway */
 			feed_drop(server, mark);
 			break;
 		}

@@ -1,8 +1,8 @@
 /* app/db/exec/clients/users.c - when a user is replaced, its sessions get the new one. That saves
  * reference counts on the path of every command.
  *
- * Each member links its sessions of one user in a ring, and has one of them in a table. Rejected: a
- * list in the user, which would need a lock or a head for every member. */
+ * Each server links its sessions of one user in a ring, and has one of them in a table. Rejected: a
+ * list in the user, which would need a lock or a head for every server. */
 #include "app/db/exec/clients/users.h"
 
 #include "app/db/acl/check.h"
@@ -60,7 +60,7 @@ bool
 users_open(struct server *server)
 {
 	struct acl_users *users = &server->group->users;
-	if (server->member == 0) {
+	if (server->number == 0) {
 		*users = (struct acl_users){.allocator = server->allocator};
 		node_logins_init(&server->group->logins, users, &server->commands.catalog);
 		if (!acl_setup_users(users, &server->config, &server->commands.catalog,
@@ -83,35 +83,35 @@ users_close(struct server *server)
 
 /* ---- sessions ---- */
 
-/* Returns one of the member's sessions of that user, or NULL. */
+/* Returns one of the server's sessions of that user, or NULL. */
 static struct session *
-any_session_of(const struct server *member, const struct acl_user *user)
+any_session_of(const struct server *server, const struct acl_user *user)
 {
-	struct chain_node *n = chain_table_find_number(&member->sessions.by_user, (uintptr_t)user);
+	struct chain_node *n = chain_table_find_number(&server->sessions.by_user, (uintptr_t)user);
 	return n != NULL ? (void *)((char *)n - offsetof(struct session, by_user)) : NULL;
 }
 
 static void
-join_ring(struct server *member, struct session *session)
+join_ring(struct server *server, struct session *session)
 {
-	struct session *first = any_session_of(member, session->user);
+	struct session *first = any_session_of(server, session->user);
 	session->by_user.hash = chain_hash_number((uintptr_t)session->user);
 	if (first == NULL)
-		chain_table_add(&member->sessions.by_user, member->allocator, &session->by_user);
+		chain_table_add(&server->sessions.by_user, server->allocator, &session->by_user);
 	session->next_of_user = first != NULL ? first : session;
 	session->prev_of_user = first != NULL ? first->prev_of_user : session;
 	session->next_of_user->prev_of_user = session->prev_of_user->next_of_user = session;
 }
 
 static void
-leave_ring(struct server *member, struct session *session)
+leave_ring(struct server *server, struct session *session)
 {
 	struct session *next = session->next_of_user;
-	if (any_session_of(member, session->user) == session) {
+	if (any_session_of(server, session->user) == session) {
 		if (next != session)
-			chain_table_add(&member->sessions.by_user, member->allocator,
+			chain_table_add(&server->sessions.by_user, server->allocator,
 					&next->by_user);
-		chain_table_remove(&member->sessions.by_user, member->allocator, &session->by_user);
+		chain_table_remove(&server->sessions.by_user, server->allocator, &session->by_user);
 	}
 	next->prev_of_user = session->prev_of_user;
 	session->prev_of_user->next_of_user = next;
@@ -120,14 +120,14 @@ leave_ring(struct server *member, struct session *session)
 
 /* user is NULL if no rule applies. Only a client is in a ring, and not our primary or a script. */
 static void
-set_user(struct server *member, struct session *session, const struct acl_user *user)
+set_user(struct server *server, struct session *session, const struct acl_user *user)
 {
 	bool is_client = session->link.tqe_prev != NULL && session->origin == NULL;
 	if (is_client && session->next_of_user != NULL)
-		leave_ring(member, session);
+		leave_ring(server, session);
 	session->user = user;
 	if (is_client && user != NULL && user != &acl_nobody)
-		join_ring(member, session);
+		join_ring(server, session);
 	session->flags &= ~(uint32_t)SESSION_RESTRICTED;
 	if (user != NULL && !acl_user_is_unrestricted(user))
 		session->flags |= SESSION_RESTRICTED;
@@ -172,6 +172,14 @@ users_authenticate_node(struct server *server, struct session *session, struct s
 }
 
 bool
+users_may_write_all(const struct server *server, const struct session *session)
+{
+	const struct acl_user *user = session_user(session);
+	unsigned row = acl_find_command(&server->commands.catalog, SPAN("set"));
+	return user == NULL || acl_allows_writing_all(user, row);
+}
+
+bool
 users_is_importing_node(const struct server *server, const struct session *session)
 {
 	return session_user(session) == server->group->importing_node;
@@ -198,15 +206,15 @@ may_listen(const void *user, enum channel_kind kind, struct span name)
 }
 
 static void
-disconnect(struct server *member, struct session *session, const struct session *caller)
+disconnect(struct server *server, struct session *session, const struct session *caller)
 {
 	if (session->flags & SESSION_CLOSE_NOW)
 		return;
 	session->flags |= session == caller ? SESSION_CLOSE_AFTER_REPLY : SESSION_CLOSE_NOW;
-	pubsub_leave(member, session);
+	pubsub_leave(server, session);
 	if (session->flags & SESSION_REPLICA)
-		member->hooks.repl.replica_killed(member->hooks.repl.owner, session);
-	member->wants |= SERVER_WANT_SWEEP;
+		server->hooks.repl.replica_killed(server->hooks.repl.owner, session);
+	server->wants |= SERVER_WANT_SWEEP;
 }
 
 /* Passes the sessions of a user that has left the table to its successor, or closes them. Call it
@@ -217,14 +225,14 @@ update_sessions(struct server *server, const struct acl_user *old, const struct 
 	const struct acl_user *user = users_find(server, old->name);
 	struct session *session;
 	for (unsigned i = 0; i < server->group->count; i++) {
-		struct server *member = server->group->members[i];
+		struct server *other = server->group->servers[i];
 		if (span_equal(old->name, ACL_DEFAULT_USER))
-			note_default_user(member);
-		while ((session = any_session_of(member, old)) != NULL) {
-			set_user(member, session, user != NULL ? user : &acl_nobody);
+			note_default_user(other);
+		while ((session = any_session_of(other, old)) != NULL) {
+			set_user(other, session, user != NULL ? user : &acl_nobody);
 			follow_password(session);
 			if (user == NULL || !pubsub_all(session, may_listen, user))
-				disconnect(member, session, caller);
+				disconnect(other, session, caller);
 			blocked_client_drop(server, session);
 		}
 	}

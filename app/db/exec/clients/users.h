@@ -1,8 +1,8 @@
 /* app/db/exec/clients/users.h - the users of a node, and the sessions that are authenticated as
  * them.
  *
- * - The members of a group share one table of users, in the first member's memory. It changes
- *   only inside a barrier, so any member may read it without a lock.
+ * - The servers of a group share one table of users, in the first server's memory. It changes
+ *   only inside a barrier, so any server may read it without a lock.
  * - Rule "Users are replaced". A change replaces a user, and updates every session before the old
  *   user is freed. Nothing else may keep a pointer to a user: a copy of a session asks its origin.
  * - A change applies to a session's next command. The session is closed if its user was deleted,
@@ -18,19 +18,21 @@
 	"ERR There was an error trying to save the ACLs. Please check the server logs for more "   \
 	"information"
 
-/* Creates the group's users from the configuration if this is the first member. Returns false
+/* Creates the group's users from the configuration if this is the first server. Returns false
  * without memory, or if the configuration is one that config_load() refuses. */
 bool users_open(struct server *server);
-/* Frees the users. Call it for the first member. */
+/* Frees the users. Call it for the first server. */
 void users_close(struct server *server);
 
 const struct acl_user *users_find(const struct server *server, struct span name);
+/* Returns whether the session's user may SET any key of any database. */
+bool users_may_write_all(const struct server *server, const struct session *session);
 /* Returns the context in which to create users for users_put(). */
 struct acl_context users_context(const struct server *server);
 /* Returns a copy of the default user with this value of requirepass; NULL without memory. */
 struct acl_user *users_default_with(const struct server *server, struct span password);
 
-/* In the next four, server is the member that has opened the session. */
+/* In the next four, server is the one that has opened the session. */
 
 /* Makes the default user that of a new or reset session, and authenticates the session if that user
  * needs no password. */

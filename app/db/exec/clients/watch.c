@@ -1,5 +1,5 @@
 /* app/db/exec/clients/watch.c - counts of changes, by key, for the keys that somebody watches. A
- * slot has a table while one of its keys is watched. Any member may free it, so it is in the keys'
+ * slot has a table while one of its keys is watched. Any server may free it, so it is in the keys'
  * memory.
  *
  * Rejected: marking the sessions that watch, as Redis does. They live on other lcores, so a write
@@ -9,6 +9,7 @@
 
 #include <string.h>
 
+#include "app/db/exec/own_times.h"
 #include "app/db/exec/server_internal.h"
 
 static size_t
@@ -24,10 +25,17 @@ is_named(const struct watched_key *k, const struct key *key)
 	       span_equal((struct span){k->name, k->len}, (struct span){key->at, key->len});
 }
 
+static struct chain_table *
+table_of(const struct server *server, uint16_t slot)
+{
+	struct slot_watches *s = keyspace_listeners(server->keys, slot);
+	return s != NULL ? &s->keys : NULL;
+}
+
 static struct watched_key *
 find(const struct server *server, const struct key *key)
 {
-	const struct chain_table *t = keyspace_listeners(server->keys, key->slot);
+	const struct chain_table *t = table_of(server, key->slot);
 	struct chain_node *node;
 	if (t == NULL)
 		return NULL;
@@ -39,27 +47,38 @@ find(const struct server *server, const struct key *key)
 	return NULL;
 }
 
-/* Returns the slot's table, which is created if need be, or NULL without memory. */
-static struct chain_table *
-open_table(struct server *server, uint16_t slot)
+struct slot_watches *
+slot_watches_open(struct server *server, uint16_t slot)
 {
-	struct chain_table *t = keyspace_listeners(server->keys, slot);
-	if (t != NULL)
-		return t;
-	t = server->watch_allocator->alloc(server->watch_allocator, sizeof(*t));
-	if (t != NULL)
-		chain_table_init(t);
-	keyspace_set_listeners(server->keys, slot, t);
-	return t;
+	struct slot_watches *s = keyspace_listeners(server->keys, slot);
+	if (s != NULL)
+		return s;
+	s = server->watch_allocator->alloc(server->watch_allocator, sizeof(*s));
+	if (s != NULL) {
+		chain_table_init(&s->keys);
+		s->own_times = NULL;
+	}
+	keyspace_set_listeners(server->keys, slot, s);
+	return s;
 }
 
 static void
-free_table(struct server *server, uint16_t slot, struct chain_table *t)
+free_slot(struct server *server, uint16_t slot)
 {
 	struct allocator *a = server->watch_allocator;
-	chain_table_clear(t, a);
-	a->release(a, t, sizeof(*t));
+	struct slot_watches *s = keyspace_listeners(server->keys, slot);
+	own_times_free_slot(server, s);
+	chain_table_clear(&s->keys, a);
+	a->release(a, s, sizeof(*s));
 	keyspace_set_listeners(server->keys, slot, NULL);
+}
+
+void
+slot_watches_close(struct server *server, uint16_t slot)
+{
+	const struct slot_watches *s = keyspace_listeners(server->keys, slot);
+	if (s != NULL && s->keys.count == 0 && s->own_times == NULL)
+		free_slot(server, slot);
 }
 
 struct watched_key *
@@ -70,8 +89,8 @@ watched_key_open(struct server *server, const struct key *key)
 	if (k != NULL)
 		return k;
 	k = a->alloc(a, sizeof(*k) + key->len);
-	struct chain_table *t = k != NULL ? open_table(server, key->slot) : NULL;
-	if (t == NULL) {
+	struct slot_watches *s = k != NULL ? slot_watches_open(server, key->slot) : NULL;
+	if (s == NULL) {
 		a->release(a, k, sizeof(*k) + key->len);
 		return NULL;
 	}
@@ -83,7 +102,7 @@ watched_key_open(struct server *server, const struct key *key)
 	TAILQ_INIT(&k->places);
 	if (key->len > 0)
 		memcpy(k->name, key->at, key->len);
-	chain_table_add(t, a, &k->node);
+	chain_table_add(&s->keys, a, &k->node);
 	return k;
 }
 
@@ -92,17 +111,16 @@ watched_key_close(struct server *server, struct watched_key *k)
 {
 	if (!LIST_EMPTY(&k->watches) || !TAILQ_EMPTY(&k->places) || k->ready)
 		return;
-	struct chain_table *t = keyspace_listeners(server->keys, k->slot);
+	struct chain_table *t = table_of(server, k->slot);
 	chain_table_remove(t, server->watch_allocator, &k->node);
-	if (t->count == 0)
-		free_table(server, k->slot, t);
+	slot_watches_close(server, k->slot);
 	server->watch_allocator->release(server->watch_allocator, k, size_of(k));
 }
 
 bool
 watched_key_is_moving(const struct server *server, const struct key *key)
 {
-	const struct chain_table *t = keyspace_listeners(server->keys, key->slot);
+	const struct chain_table *t = table_of(server, key->slot);
 	const struct chain_node *node;
 	if (t == NULL)
 		return false;
@@ -154,7 +172,7 @@ watch_add(struct server *server, struct watch **chain, const struct key *key)
 		.key = k,
 		.chain_id = *chain != NULL
 				    ? (*chain)->chain_id
-				    : ++server->watches.chains * SERVER_GROUP_MAX + server->member,
+				    : ++server->watches.chains * SERVER_GROUP_MAX + server->number,
 		.seen = counter_read(&k->changes),
 		.next = *chain,
 		.expired = !there && keyspace_find(server->keys, key, 0) != NULL,
@@ -259,6 +277,7 @@ watch_note_change(void *owner, const struct key *key, bool expired)
 {
 	struct server *server = owner;
 	struct watched_key *k = find(server, key);
+	own_times_note_change(server, key);
 	tracking_note_change(server, key, expired);
 	if (server->notices.classes != 0)
 		notify_note(server, (struct span){key->at, key->len});
@@ -272,7 +291,7 @@ void
 watch_note_clear(void *owner, uint16_t slot)
 {
 	struct server *server = owner;
-	const struct chain_table *t = keyspace_listeners(server->keys, slot);
+	const struct chain_table *t = table_of(server, slot);
 	CHAIN_FOREACH (node, t) {
 		const struct watched_key *k = (const struct watched_key *)node;
 		if (k->db != keyspace_selected(server->keys))
@@ -281,6 +300,7 @@ watch_note_clear(void *owner, uint16_t slot)
 		if (keyspace_find(server->keys, &key, 0) != NULL)
 			watch_note_change(server, &key, false);
 	}
+	own_times_note_clear(server, slot);
 }
 
 /* A key that has expired counts as absent, and is deleted here so that it does not arrive. */
@@ -311,9 +331,11 @@ void
 watch_note_swap(struct server *server, uint32_t first, uint32_t second)
 {
 	for (uint32_t slot = 0; slot < SLOT_COUNT; slot++) {
-		const struct chain_table *t = keyspace_listeners(server->keys, (uint16_t)slot);
-		if (t != NULL)
-			note_swap_in(server, t, first, second);
+		const struct chain_table *t = table_of(server, (uint16_t)slot);
+		if (t == NULL)
+			continue;
+		note_swap_in(server, t, first, second);
+		own_times_note_swap(server, (uint16_t)slot, first, second);
 	}
 }
 
@@ -332,13 +354,13 @@ void
 watch_tables_free(struct server *server)
 {
 	for (uint32_t slot = 0; slot < SLOT_COUNT; slot++) {
-		struct chain_table *t = keyspace_listeners(server->keys, (uint16_t)slot);
+		struct chain_table *t = table_of(server, (uint16_t)slot);
 		if (t == NULL)
 			continue;
 		for (struct chain_node *n = chain_table_next(t, NULL), *next; n != NULL; n = next) {
 			next = chain_table_next(t, n);
 			free_key(server->watch_allocator, (struct watched_key *)n);
 		}
-		free_table(server, (uint16_t)slot, t);
+		free_slot(server, (uint16_t)slot);
 	}
 }

@@ -8,7 +8,7 @@
  *                                                                     watches; counts its changes
  *
  * - A watched key and its watches belong to the slot: they are made, asked and released under
- *   its lock, by any member. Sessions only hold the chain.
+ *   its lock, by any server. Sessions only hold the chain.
  * - A key has changed when the keyspace reports it: after a command, expiry, eviction, FLUSHALL,
  *   MIGRATE, the loss of its slot, or our primary's stream. While nobody watches a key of the
  *   slot, that costs a write one branch.
@@ -28,6 +28,7 @@
 #include "proto/base/span.h"
 
 struct key;
+struct own_times;
 struct server;
 struct blocked_client_place;
 
@@ -46,7 +47,7 @@ struct watched_key {
 	LIST_HEAD(, watch) watches;
 	TAILQ_HEAD(place_list, blocked_client_place) places; /* blocked clients, the oldest first */
 	TAILQ_ENTRY(watched_key) ready_link;
-	/* It has changed while a client was blocked on it: it is in a list of some member's blocked
+	/* It has changed while a client was blocked on it: it is in a list of some server's blocked
 	 * clients, or being served. */
 	bool ready;
 	uint32_t needed; /* places of clients that must be told if the key is deleted */
@@ -58,11 +59,21 @@ struct watched_key {
 	uint8_t name[];
 };
 
+struct slot_watches { /* the keyspace's listeners of a slot */
+	struct chain_table keys;
+	struct own_times *own_times; /* own_times.h */
+};
+
 struct watches {         /* of one server */
 	uint64_t chains; /* that were begun here */
 	/* Ended watches whose slots were busy (rule "Unwatching never waits"). */
 	struct watch *left;
 };
+
+/* Returns the slot's record, which is created if need be, or NULL without memory. */
+struct slot_watches *slot_watches_open(struct server *server, uint16_t slot);
+/* Frees the slot's record if it is empty. */
+void slot_watches_close(struct server *server, uint16_t slot);
 
 /* Returns the watched_key of a key, which is created if need be and counts changes from then on.
  * Returns NULL if there is no memory. The caller adds a watch or a place to it, or calls

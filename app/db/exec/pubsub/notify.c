@@ -2,6 +2,7 @@
  * changed. */
 #include "app/db/exec/pubsub/notify.h"
 
+#include <stdcountof.h>
 #include <string.h>
 
 #include "app/db/exec/server_internal.h"
@@ -428,7 +429,7 @@ publish_done(struct server *server, unsigned what, struct span key, const struct
 		{NOTIFY_GENERIC, "expire"},
 		{NOTIFY_GENERIC, "persist"},
 	};
-	for (unsigned i = 0; i < sizeof(events) / sizeof(events[0]); i++)
+	for (unsigned i = 0; i < countof(events); i++)
 		if (what & 1u << i)
 			notify_key(server, events[i].class, events[i].name, key);
 	if (e == NULL)

@@ -11,7 +11,7 @@
 void
 pubsub_init(struct server *server)
 {
-	struct pubsub_member *p = &server->pubsub;
+	struct server_pubsub *p = &server->pubsub;
 	chain_table_init(&p->subscriptions);
 	TAILQ_INIT(&p->patterns);
 	TAILQ_INIT(&p->to_flush);
@@ -29,7 +29,7 @@ open_listener(struct server *server, struct session *session)
 		if (session->listener != NULL) {
 			memset(session->listener, 0, sizeof(*session->listener));
 			session->listener->session = session;
-			session->listener->member = (uint8_t)server->member;
+			session->listener->server_number = (uint8_t)server->number;
 		}
 	}
 	return session->listener;
@@ -223,7 +223,7 @@ remove_left(struct server *server, struct listener_list *left, uint64_t steps)
 void
 pubsub_close(struct server *server, struct session *session)
 {
-	struct pubsub_member *p = &server->pubsub;
+	struct server_pubsub *p = &server->pubsub;
 	struct listener *l = session->listener;
 	if (l == NULL)
 		return;
@@ -283,7 +283,7 @@ leave_lost_slots(struct server *server)
 void
 pubsub_tick(struct server *server, bool begins_round)
 {
-	struct pubsub_member *p = &server->pubsub;
+	struct server_pubsub *p = &server->pubsub;
 	if (begins_round && server->group->slots != NULL &&
 	    pubsub_total(server->group, CHANNEL_SHARD) > 0)
 		p->slots_to_check = SLOT_COUNT;
@@ -312,25 +312,25 @@ pubsub_act(struct server *server)
 
 /* Remaining sessions get no message, since their connections are closed. */
 static void
-free_member(struct server *member)
+free_server(struct server *server)
 {
-	struct pubsub_member *p = &member->pubsub;
+	struct server_pubsub *p = &server->pubsub;
 	CHAIN_FOREACH (n, &p->subscriptions) {
 		struct session *session = ((struct subscription *)n)->listener->session;
 		p->is_behind = true; /* so that the table does not change yet */
 		if (session != NULL)
-			pubsub_close(member, session);
+			pubsub_close(server, session);
 	}
-	remove_left(member, &p->left, UINT64_MAX);
-	remove_left(member, &p->left_for_barrier, UINT64_MAX);
-	pubsub_complete_all(member);
-	channels_free(member);
+	remove_left(server, &p->left, UINT64_MAX);
+	remove_left(server, &p->left_for_barrier, UINT64_MAX);
+	pubsub_complete_all(server);
+	channels_free(server);
 }
 
 void
 pubsub_free(struct server *server)
 {
 	for (unsigned i = 0; i < server->group->count; i++)
-		if (server->group->members[i] != NULL)
-			free_member(server->group->members[i]);
+		if (server->group->servers[i] != NULL)
+			free_server(server->group->servers[i]);
 }

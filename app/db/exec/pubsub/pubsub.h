@@ -1,19 +1,19 @@
 /* app/db/exec/pubsub/pubsub.h - channels, patterns, and who listens.
  *
- *     slot of "news":  member 0: channel "news" -- listeners: session, session
- *                      member 1: channel "news" -- listeners: session
+ *     slot of "news":  server 0: channel "news" -- listeners: session, session
+ *                      server 1: channel "news" -- listeners: session
  *
  *     PUBLISH --pubsub_send()--> our own listeners: written to their connections
- *                            '-> serve_hooks.publish: members that have some, and other nodes
+ *                            '-> serve_hooks.publish: servers that have some, and other nodes
  *     a message from another lcore --pubsub_deliver()--> our own listeners
  *
- * - Rule "Channels by slot". Each member has its own channels, by the slots of their names. It
+ * - Rule "Channels by slot". Each server has its own channels, by the slots of their names. It
  *   changes them under the slot's lock, and reads them at any time. Others read them under that
  *   lock, so PUBLISH replies at once with the right count. Patterns and monitors change only inside
  *   a barrier.
  * - Rule "Order of messages". Messages of one publisher reach a listener in the order they were
  *   sent; those of a command come before its reply, except for its own client (held_messages.h).
- *   The events of one key, and the messages of one channel, keep their order whichever members
+ *   The events of one key, and the messages of one channel, keep their order whichever servers
  *   cause them: they are mailed before the slot is unlocked (locks.h "Locked until appended"), and
  *   the next holder calls pubsub_catch_up().
  * - Rule "Ended listeners". A session that ends gets no more messages at once, and loses its
@@ -50,11 +50,11 @@ TAILQ_HEAD(listener_list, listener);
 
 struct pubsub { /* of a group */
 	_Atomic bool is_used;
-	_Atomic uint32_t congested; /* a bit for each member */
+	_Atomic uint32_t congested; /* a bit for each server */
 	_Atomic uint64_t counts[CHANNEL_KIND_COUNT];
 };
 
-struct pubsub_member {
+struct server_pubsub {
 	/* Others read these two (rule "Channels by slot"). The first has a table or NULL for each
 	 * slot, and only one for patterns and monitors. It is NULL before the first channel of a
 	 * kind. */
@@ -85,10 +85,10 @@ struct pubsub_member {
  */
 int64_t pubsub_send(struct server *server, enum channel_kind kind, struct span channel,
 		    struct span text, bool nodes);
-/* Delivers a message to this member's subscribers only. */
+/* Delivers a message to this server's subscribers only. */
 void pubsub_deliver(struct server *server, enum channel_kind kind, struct span channel,
 		    struct span text);
-/* Delivers the messages that other members have mailed so far (rule "Order of messages"). Call it
+/* Delivers the messages that other servers have mailed so far (rule "Order of messages"). Call it
  * after locking. */
 void pubsub_catch_up(struct server *server);
 /* Returns the writer for messages to one of the server's subscribers, or NULL if it has ended. */
@@ -98,7 +98,7 @@ struct session *pubsub_next_to_flush(struct server *server);
 /* These write the queued messages for one session, and for all. See rule "Queued messages". */
 void pubsub_complete(struct server *server, const struct session *session);
 void pubsub_complete_all(struct server *server);
-/* Returns whether some member has queued so many that publishers should wait. */
+/* Returns whether some server has queued so many that publishers should wait. */
 bool pubsub_is_congested(const struct server *server);
 /* Messages are plain if they do not depend on the keys, and so need no fence. Hooks may ask. */
 void pubsub_set_plain(struct server *server, bool plain);
@@ -124,7 +124,7 @@ bool pubsub_all(const struct session *session,
 		const void *owner);
 /* Returns the number of the session's subscriptions of that kind. */
 uint32_t pubsub_count(const struct session *session, enum channel_kind kind);
-/* Ends all subscriptions, for RESET. With several members, call it inside a barrier. */
+/* Ends all subscriptions, for RESET. With several servers, call it inside a barrier. */
 void pubsub_leave(struct server *server, struct session *session);
 /* Stops delivery to a session that ends (rule "Ended listeners"). */
 void pubsub_close(struct server *server, struct session *session);
@@ -145,5 +145,5 @@ bool pubsub_wants_tick(const struct server *server);
 bool pubsub_wants_barrier(const struct server *server);
 /* Removes the patterns of ended sessions. Call it inside a barrier. */
 void pubsub_act(struct server *server);
-/* Frees the channels and subscriptions of all members. Call it for the first one. */
+/* Frees the channels and subscriptions of all servers. Call it for the first one. */
 void pubsub_free(struct server *server);

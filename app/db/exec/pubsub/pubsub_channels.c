@@ -1,7 +1,7 @@
-/* app/db/exec/pubsub/pubsub_channels.c - the channels of each member, by slot (pubsub.h
+/* app/db/exec/pubsub/pubsub_channels.c - the channels of each server, by slot (pubsub.h
  * "Channels by slot").
  *
- * Rejected: one table for all members. A keyspace event is sent while other slots are locked, so it
+ * Rejected: one table for all servers. A keyspace event is sent while other slots are locked, so it
  * could not wait for the lock of its channel.
  */
 #include "app/db/exec/pubsub/pubsub_internal.h"
@@ -17,23 +17,23 @@ table_count(enum channel_kind kind)
 }
 
 static _Atomic(struct chain_table *) *
-place_of(const struct server *member, enum channel_kind kind, uint32_t slot)
+place_of(const struct server *server, enum channel_kind kind, uint32_t slot)
 {
-	_Atomic(struct chain_table *) *tables = atomic_load(&member->pubsub.tables[kind]);
+	_Atomic(struct chain_table *) *tables = atomic_load(&server->pubsub.tables[kind]);
 	return tables != NULL ? &tables[slot & (table_count(kind) - 1)] : NULL;
 }
 
 struct chain_table *
-channels_of(const struct server *member, enum channel_kind kind, uint32_t slot)
+channels_of(const struct server *server, enum channel_kind kind, uint32_t slot)
 {
-	_Atomic(struct chain_table *) *place = place_of(member, kind, slot);
+	_Atomic(struct chain_table *) *place = place_of(server, kind, slot);
 	return place != NULL ? atomic_load(place) : NULL;
 }
 
 struct channel *
-channel_find(const struct server *member, enum channel_kind kind, const struct key *name)
+channel_find(const struct server *server, enum channel_kind kind, const struct key *name)
 {
-	const struct chain_table *t = channels_of(member, kind, name->slot);
+	const struct chain_table *t = channels_of(server, kind, name->slot);
 	struct chain_node *n;
 	if (t == NULL)
 		return NULL;
@@ -44,13 +44,13 @@ channel_find(const struct server *member, enum channel_kind kind, const struct k
 	return NULL;
 }
 
-/* Returns whether one of the first so many members has a channel like this one. */
+/* Returns whether one of the first so many servers has a channel like this one. */
 static bool
-is_known(const struct server_group *group, unsigned members, const struct channel *c)
+is_known(const struct server_group *group, unsigned count, const struct channel *c)
 {
 	const struct key name = {c->name, c->len, c->slot, c->node.hash};
-	for (unsigned i = 0; i < members; i++)
-		if (channel_find(group->members[i], c->kind, &name) != NULL)
+	for (unsigned i = 0; i < count; i++)
+		if (channel_find(group->servers[i], c->kind, &name) != NULL)
 			return true;
 	return false;
 }
@@ -85,7 +85,7 @@ count(struct server_group *group, const struct channel *c, int change)
 		return;
 	atomic_fetch_add(&group->pubsub.counts[c->kind], (uint64_t)change);
 	for (unsigned i = 0; c->kind == CHANNEL_MONITOR && i < group->count; i++)
-		group->members[i]->observers ^=
+		group->servers[i]->observers ^=
 			OBSERVER_MONITOR; /* there is only one such channel */
 }
 
@@ -134,11 +134,11 @@ channel_forget_if_silent(struct server *server, struct channel *c)
 }
 
 void
-channels_free(struct server *member)
+channels_free(struct server *server)
 {
-	struct allocator *a = member->allocator;
+	struct allocator *a = server->allocator;
 	for (enum channel_kind kind = 0; kind < CHANNEL_KIND_COUNT; kind++)
-		a->release(a, (void *)atomic_exchange(&member->pubsub.tables[kind], NULL),
+		a->release(a, (void *)atomic_exchange(&server->pubsub.tables[kind], NULL),
 			   table_count(kind) * sizeof(struct chain_table *));
 }
 
@@ -157,17 +157,17 @@ pubsub_listeners(const struct server *server, enum channel_kind kind, struct spa
 	uint32_t sum = 0;
 	keyspace_key(server->keys, name, &key);
 	for (unsigned i = 0; i < server->group->count; i++) {
-		const struct channel *c = channel_find(server->group->members[i], kind, &key);
-		sum += c != NULL && (!own || i == server->member) ? c->count : 0;
+		const struct channel *c = channel_find(server->group->servers[i], kind, &key);
+		sum += c != NULL && (!own || i == server->number) ? c->count : 0;
 	}
 	return sum;
 }
 
-/* Returns the member's next slot with plain or shard channels, or SLOT_COUNT. */
+/* Returns the server's next slot with plain or shard channels, or SLOT_COUNT. */
 static uint32_t
-next_slot(const struct server *member, enum channel_kind kind, uint32_t slot)
+next_slot(const struct server *server, enum channel_kind kind, uint32_t slot)
 {
-	const _Atomic(struct chain_table *) *tables = place_of(member, kind, 0);
+	const _Atomic(struct chain_table *) *tables = place_of(server, kind, 0);
 	if (tables == NULL)
 		return SLOT_COUNT;
 	while (slot < SLOT_COUNT &&
@@ -177,15 +177,15 @@ next_slot(const struct server *member, enum channel_kind kind, uint32_t slot)
 }
 
 static void
-visit_member(const struct server *server, unsigned member, enum channel_kind kind,
+visit_server(const struct server *server, unsigned number, enum channel_kind kind,
 	     void (*visit)(void *owner, struct span name), void *owner)
 {
-	const struct server *m = server->group->members[member];
+	const struct server *m = server->group->servers[number];
 	for (uint32_t slot = 0; (slot = next_slot(m, kind, slot)) < SLOT_COUNT; slot++) {
 		if (!keyspace_holds(server->keys, slot))
 			continue;
 		CHAIN_FOREACH (n, channels_of(m, kind, slot))
-			if (!is_known(server->group, member, (const struct channel *)n))
+			if (!is_known(server->group, number, (const struct channel *)n))
 				visit(owner, channel_name((const struct channel *)n));
 	}
 }
@@ -195,7 +195,7 @@ pubsub_visit(const struct server *server, enum channel_kind kind,
 	     void (*visit)(void *owner, struct span name), void *owner)
 {
 	for (unsigned i = 0; i < server->group->count; i++)
-		visit_member(server, i, kind, visit, owner);
+		visit_server(server, i, kind, visit, owner);
 }
 
 /* ---- the locks of a command ---- */
@@ -206,7 +206,7 @@ walk_all(const struct server_group *group, enum channel_kind kind,
 {
 	for (unsigned i = 0; i < group->count; i++)
 		for (uint32_t slot = 0;
-		     (slot = next_slot(group->members[i], kind, slot)) < SLOT_COUNT; slot++)
+		     (slot = next_slot(group->servers[i], kind, slot)) < SLOT_COUNT; slot++)
 			if (!visit(owner, slot))
 				return false;
 	return true;

@@ -12,7 +12,7 @@ struct subscription {
 
 LIST_HEAD(subscription_list, subscription);
 
-struct channel {                /* of one member */
+struct channel {                /* of one server */
 	struct chain_node node; /* must be first: it is cast back */
 	TAILQ_ENTRY(channel) of_patterns;
 	struct subscription_list subscriptions;
@@ -24,12 +24,12 @@ struct channel {                /* of one member */
 };
 
 struct listener {                   /* the state of a session that has subscribed */
-	TAILQ_ENTRY(listener) link; /* in a list of struct pubsub_member */
+	TAILQ_ENTRY(listener) link; /* in a list of struct server_pubsub */
 	struct session *session;    /* NULL: it has ended */
 	struct subscription_list subscriptions[CHANNEL_KIND_COUNT];
 	uint32_t counts[CHANNEL_KIND_COUNT];
 	uint64_t heard; /* the number of the last queued message that it does not need any more */
-	uint8_t member;
+	uint8_t server_number;
 	bool to_flush;
 };
 
@@ -39,17 +39,17 @@ channel_name(const struct channel *c)
 	return (struct span){c->name, c->len};
 }
 
-/* Returns a member's channels of a slot, or NULL if it has none. That much needs no lock. */
-struct chain_table *channels_of(const struct server *member, enum channel_kind kind, uint32_t slot);
-struct channel *channel_find(const struct server *member, enum channel_kind kind,
+/* Returns a server's channels of a slot, or NULL if it has none. That much needs no lock. */
+struct chain_table *channels_of(const struct server *server, enum channel_kind kind, uint32_t slot);
+struct channel *channel_find(const struct server *server, enum channel_kind kind,
 			     const struct key *name);
 /* Finds or creates a channel. Returns NULL if there is no memory. */
-struct channel *channel_find_or_create(struct server *server, enum channel_kind kind,
-				       const struct key *name);
+[[nodiscard]] struct channel *channel_find_or_create(struct server *server, enum channel_kind kind,
+						     const struct key *name);
 /* Frees a channel if it has no subscriptions. */
 void channel_forget_if_silent(struct server *server, struct channel *c);
-/* Frees the tables of a member that has no channels. */
-void channels_free(struct server *member);
+/* Frees the tables of a server that has no channels. */
+void channels_free(struct server *server);
 
 struct subscription *subscription_find(const struct server *server, const struct listener *l,
 				       const struct channel *c);

@@ -84,7 +84,7 @@ should_deliver(const struct server *server, const struct listener *l, struct spa
 	    !notify_key_of_message(channel, text, &key))
 		return true;
 	ASSERT(server->group->count > 0);
-	return member_of_port(server->group, key_slot(key.at, key.len)) == server->member;
+	return server_of_port(server->group, key_slot(key.at, key.len)) == server->number;
 }
 
 static uint64_t
@@ -122,7 +122,7 @@ write_message(struct server *server, struct listener *l, const struct channel *c
 static void
 write_queued(struct server *server, struct listener *l, const struct channel *known)
 {
-	struct pubsub_member *p = &server->pubsub;
+	struct server_pubsub *p = &server->pubsub;
 	const struct queued_message *m, *first = NULL;
 	bool was_plain = p->plain;
 	for (m = TAILQ_LAST(&p->queue, message_list); m != NULL && m->number > l->heard;
@@ -142,14 +142,14 @@ static void
 set_queued(struct server *server, uint64_t units)
 {
 	if ((units >= QUEUE_CONGESTED) != (server->pubsub.queued >= QUEUE_CONGESTED))
-		atomic_fetch_xor(&server->group->pubsub.congested, UINT32_C(1) << server->member);
+		atomic_fetch_xor(&server->group->pubsub.congested, UINT32_C(1) << server->number);
 	server->pubsub.queued = units;
 }
 
 static void
 drop_oldest(struct server *server)
 {
-	struct pubsub_member *p = &server->pubsub;
+	struct server_pubsub *p = &server->pubsub;
 	struct queued_message *m = TAILQ_FIRST(&p->queue), *next = TAILQ_NEXT(m, link);
 	TAILQ_REMOVE(&p->queue, m, link);
 	set_queued(server, p->queued - units_of(m->text));
@@ -163,7 +163,7 @@ drop_oldest(struct server *server)
 static bool
 advance(struct server *server)
 {
-	struct pubsub_member *p = &server->pubsub;
+	struct server_pubsub *p = &server->pubsub;
 	const struct subscription *s = p->cursor;
 	turn_spend(server, 1);
 	if (s == NULL) {
@@ -201,12 +201,12 @@ pubsub_complete_all(struct server *server)
 	shorten_queue(server, 0);
 }
 
-/* A gather runs its command on another member than the listener's. */
+/* A gather runs its command on another server than the listener's. */
 void
 pubsub_complete(struct server *server, const struct session *session)
 {
 	if (server->pubsub.queued > 0 && session->listener != NULL &&
-	    session->listener->member == server->member)
+	    session->listener->server_number == server->number)
 		write_queued(server, session->listener, NULL);
 }
 
@@ -241,7 +241,7 @@ copy_to(uint8_t *at, struct span bytes)
 static bool
 enqueue(struct server *server, struct channel *c, struct span channel, struct span text)
 {
-	struct pubsub_member *p = &server->pubsub;
+	struct server_pubsub *p = &server->pubsub;
 	shorten_queue(server, QUEUE_MAX - 1);
 	struct queued_message *m =
 		server->allocator->alloc(server->allocator, sizeof(*m) + channel.len + text.len);
@@ -274,28 +274,28 @@ write_to_listeners(struct server *server, struct channel *c, struct span channel
 	}
 }
 
-/* Returns how many listeners of a member a message has, and writes it to them if they are ours.
- * Without the lock of its slot, any channel of another member there counts as one. */
+/* Returns how many listeners of a server a message has, and writes it to them if they are ours.
+ * Without the lock of its slot, any channel of another server there counts as one. */
 static int64_t
-reach(struct server *server, const struct server *member, enum channel_kind kind,
+reach(struct server *server, const struct server *other, enum channel_kind kind,
       const struct key *key, struct span text)
 {
 	struct span channel = {key->at, key->len};
-	int64_t count = channels_of(member, kind, key->slot) != NULL;
+	int64_t count = channels_of(other, kind, key->slot) != NULL;
 	struct channel *c;
-	if (count > 0 && (member == server || keyspace_holds(server->keys, key->slot))) {
-		c = channel_find(member, kind, key);
+	if (count > 0 && (other == server || keyspace_holds(server->keys, key->slot))) {
+		c = channel_find(other, kind, key);
 		count = c != NULL ? c->count : 0;
-		if (c != NULL && member == server)
+		if (c != NULL && other == server)
 			write_to_listeners(server, c, channel, text);
 	}
 	if (kind != CHANNEL_PLAIN)
 		return count;
-	TAILQ_FOREACH (c, &member->pubsub.patterns, of_patterns) {
+	TAILQ_FOREACH (c, &other->pubsub.patterns, of_patterns) {
 		if (!glob_match(channel_name(c), channel, false))
 			continue;
 		count += c->count;
-		if (member == server)
+		if (other == server)
 			write_to_listeners(server, c, channel, text);
 	}
 	return count;
@@ -310,9 +310,9 @@ pubsub_send(struct server *server, enum channel_kind kind, struct span channel, 
 	struct key key;
 	keyspace_key(server->keys, channel, &key);
 	for (unsigned i = 0; i < server->group->count; i++) {
-		int64_t count = reach(server, server->group->members[i], kind, &key, text);
+		int64_t count = reach(server, server->group->servers[i], kind, &key, text);
 		total += count;
-		others |= (uint32_t)(count > 0 && i != server->member) << i;
+		others |= (uint32_t)(count > 0 && i != server->number) << i;
 	}
 	if (others != 0) {
 		server->hooks.serve.publish(server->hooks.serve.owner, others, kind, channel, text);

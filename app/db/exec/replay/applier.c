@@ -2,6 +2,7 @@
  * are prefetched together. */
 #include "app/db/exec/replay/applier.h"
 
+#include <stdio.h>
 #include <string.h>
 
 #include "app/db/exec/clients/blocked_client.h"
@@ -10,12 +11,16 @@
 #include "app/db/exec/locks.h"
 #include "app/db/exec/memory.h"
 #include "app/db/exec/replay/plan.h"
+#include "app/db/exec/table/command_keys.h"
+#include "app/db/exec/table/unsupported.h"
+#include "app/db/exec/text.h"
 #include "proto/base/elapsed.h"
 #include "proto/base/number.h"
 
 #define PARSED_AT_ONCE (2 * CALL_GROUP_MAX) /* calls, unless a transaction has more */
 /* A command that has not got its slots by then runs inside a barrier. */
-#define BUSY_US 100000u
+#define BUSY_US        100000u
+#define KEY_SHOWN_SIZE 112u
 
 void
 applier_begin(struct applier *a, const struct applier_rules *rules, void *owner, int64_t *db)
@@ -60,8 +65,8 @@ add(struct applier *a, const struct reader *r, const struct reader_command *comm
 {
 	struct call *call = &a->calls[a->count];
 	enum verdict verdict = identify(a, r, command, call);
-	a->places[a->count++] = (struct burst_place){command->size, (uint8_t)verdict, r->whole > 0,
-						     command->was_wrapped};
+	a->places[a->count++] =
+		(struct burst_place){command->size, verdict, r->whole > 0, command->was_wrapped};
 	a->args_used += call->argv == a->args + a->args_used ? call->argc : 0;
 	return verdict == VERDICT_RUN ? !call_stands_alone(call) : verdict != VERDICT_STOP;
 }
@@ -161,6 +166,34 @@ keep_line(char to[APPLIER_TEXT_MAX], struct span text)
 	to[len] = '\0';
 }
 
+/* Returns the index of the first key of a call that may be unknown or malformed, or 0. */
+static uint32_t
+first_key_at(const struct call *call)
+{
+	const struct command *c = call->command;
+	struct call_keys k;
+	if (c != nullptr && call->key.at != nullptr && command_keys(c, call->argv, call->argc, &k))
+		return command_only_names_slot(c) ? 0 : k.first;
+	const struct unsupported_feature *feature = unsupported_feature_of(call->argv[0]);
+	uint32_t at = c != nullptr         ? (uint32_t)c->first_key
+		      : feature != nullptr ? feature->key_at
+					   : 0;
+	return at < call->argc ? at : 0;
+}
+
+static void
+add_key(struct applier *a, const struct call *call)
+{
+	char key[KEY_SHOWN_SIZE];
+	uint32_t at = first_key_at(call);
+	size_t len = strlen(a->error);
+	if (at == 0)
+		return;
+	text_quote(call->argv[at], key, sizeof(key));
+	snprintf(a->error + len, sizeof(a->error) - len, " (key %s in database %lld)", key,
+		 (long long)*a->db);
+}
+
 /* If a part of the reply came before the error, only the error's format is known. */
 bool
 applier_forgives(struct applier *a, const struct call *call, const uint8_t *reply,
@@ -169,6 +202,7 @@ applier_forgives(struct applier *a, const struct call *call, const uint8_t *repl
 	keep_line(a->error, reply[0] == '-' ? (struct span){reply + 1, APPLIER_TEXT_MAX - 1}
 					    : span_of(error));
 	keep_line(a->name, call->argv[0]);
+	add_key(a, call);
 	a->last = call;
 	return a->rules->forgive != NULL && a->rules->forgive(a->owner, call, error);
 }
@@ -181,7 +215,7 @@ run_next(struct applier *a, const struct reader *r)
 	struct resp_writer w = {
 		.at = reply, .end = reply + sizeof(reply), .sink = &call_nowhere, .protocol = 2};
 	reply[0] = '\0';
-	switch ((enum verdict)a->places[a->next].verdict) {
+	switch (a->places[a->next].verdict) {
 	case VERDICT_RUN:
 		if (call->mid_transaction && a->rules->note_part != NULL)
 			a->rules->note_part(a->owner,

@@ -22,7 +22,7 @@
 
 struct replay_plan;
 
-enum verdict {
+enum verdict : uint8_t {
 	VERDICT_RUN,
 	VERDICT_SKIP,
 	VERDICT_REFUSE,
@@ -52,9 +52,9 @@ struct applier_rules {
 };
 
 struct burst_place {
-	size_t size;     /* of the command, in bytes */
-	uint8_t verdict; /* enum verdict */
-	bool open;       /* it belongs to a transaction that goes on behind it */
+	size_t size; /* of the command, in bytes */
+	enum verdict verdict;
+	bool open; /* it belongs to a transaction that goes on behind it */
 	bool was_wrapped;
 };
 
@@ -71,7 +71,8 @@ struct applier {
 	bool needs_barrier;      /* the next call does, or its slot was busy for too long */
 	uint64_t busy_since_us;  /* 0: its slot has not been busy */
 	const struct call *last; /* that has stopped or failed; valid until the next parse */
-	char name[APPLIER_TEXT_MAX], error[APPLIER_TEXT_MAX]; /* of the last one that has failed */
+	/* These describe the last one that has failed. The error ends with its key, if any. */
+	char name[APPLIER_TEXT_MAX], error[2 * APPLIER_TEXT_MAX];
 	struct call calls[BURST_CALLS_MAX];
 	struct burst_place places[BURST_CALLS_MAX];
 	struct span args[BURST_ARGS_MAX];

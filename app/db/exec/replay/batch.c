@@ -346,13 +346,13 @@ run_share(struct batch *b, struct server *server, uint32_t share)
 }
 
 /* Returns the ordered share, which may be the longest, or else the one that is nearest to the
- * middle of this member's part. shares is not 0. */
+ * middle of this server's part. shares is not 0. */
 static uint32_t
 choose_share(const struct server *server, uint64_t shares)
 {
 	if (shares & ORDERED_BIT)
 		return BATCH_ORDERED;
-	uint32_t middle = (2 * server->member + 1) * BATCH_RANGES / (2 * server->group->count);
+	uint32_t middle = (2 * server->number + 1) * BATCH_RANGES / (2 * server->group->count);
 	uint32_t above = (uint32_t)shares >> middle,
 		 below = (uint32_t)shares & ((1u << middle) - 1);
 	uint32_t up = above != 0 ? (uint32_t)__builtin_ctz(above) : BATCH_RANGES;
@@ -408,6 +408,7 @@ report_failures(struct batch *b, struct applier *a, struct server *server)
 		struct call call = {.session = &a->session};
 		if (f->error != NULL && fatal == NULL) {
 			parse_call(b, server, f->call, &call, args);
+			*a->db = f->call->db; /* for the message; batch_end() sets it again */
 			fatal = applier_forgives(a, &call, f->reply, f->error) ? NULL : f->call;
 			a->last = NULL;
 		}

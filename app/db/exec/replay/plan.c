@@ -67,6 +67,9 @@ describe_write(struct replay_plan *p, struct server *server, const struct comman
 	step->kind = PLAN_WRITE;
 	step->slot = key_slot(p->args[k.first].at, p->args[k.first].len);
 	if (!command_is_short(c)) {
+		/* Its payload may be unsupported, and the commands behind it must not run then. */
+		if (strncmp(c->name, "restore", strlen("restore")) == 0)
+			return false;
 		if (server->group->is_synchronous && has_slow_part(p, server))
 			return false;
 		step->weight += WEIGHT_LONG;

@@ -17,7 +17,7 @@
 #define PLAN_WEIGHT_MIN 96u /* less is not worth a batch */
 #define PLAN_WEIGHT_MAX 1024u
 
-enum plan_kind {
+enum plan_kind : uint8_t {
 	PLAN_WRITE,
 	PLAN_MESSAGE, /* its slot is the channel's */
 	PLAN_SELECT,
@@ -31,8 +31,8 @@ struct plan_step {
 	uint16_t slot;       /* of its first key; for SELECT, the database */
 	uint16_t more_slots; /* how many of plan.more_slots are of its other keys */
 	uint16_t row;        /* in the command table */
-	uint8_t kind;        /* enum plan_kind */
-	bool open;           /* it belongs to a transaction that goes on behind it */
+	enum plan_kind kind;
+	bool open; /* it belongs to a transaction that goes on behind it */
 };
 
 struct replay_plan { /* all zero: it is empty */

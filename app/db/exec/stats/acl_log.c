@@ -1,4 +1,4 @@
-/* app/db/exec/stats/acl_log.c - keeps each member's entries, and merges them for ACL LOG. */
+/* app/db/exec/stats/acl_log.c - keeps each server's entries, and merges them for ACL LOG. */
 #include "app/db/exec/stats/acl_log.h"
 
 #include <stdio.h>
@@ -168,7 +168,7 @@ reply_entry(const struct server *server, const struct acl_entry *e, struct resp_
 	resp_integer(w, (int64_t)(e->wall_us / 1000));
 }
 
-/* Takes the newest remaining entry of any member. Returns that member, or NULL at the end. */
+/* Takes the newest remaining entry of any server. Returns that server, or NULL at the end. */
 static struct server *
 take_newest(const struct server_group *group, struct acl_entry **next, struct acl_entry **entry)
 {
@@ -181,22 +181,22 @@ take_newest(const struct server_group *group, struct acl_entry **next, struct ac
 		return NULL;
 	*entry = next[best];
 	next[best] = TAILQ_NEXT(*entry, link);
-	return group->members[best];
+	return group->servers[best];
 }
 
 static void
 start_newest(const struct server_group *group, struct acl_entry **next)
 {
 	for (unsigned i = 0; i < group->count; i++)
-		next[i] = TAILQ_FIRST(&group->members[i]->stats.acl_log.entries);
+		next[i] = TAILQ_FIRST(&group->servers[i]->stats.acl_log.entries);
 }
 
 static uint64_t
 limit_at_last_event(const struct server_group *group)
 {
-	const struct acl_log *last = &group->members[0]->stats.acl_log;
+	const struct acl_log *last = &group->servers[0]->stats.acl_log;
 	for (unsigned i = 1; i < group->count; i++) {
-		const struct acl_log *log = &group->members[i]->stats.acl_log;
+		const struct acl_log *log = &group->servers[i]->stats.acl_log;
 		if (log->noted_us > last->noted_us ||
 		    (log->noted_us == last->noted_us && log->limit > last->limit))
 			last = log;
@@ -211,18 +211,18 @@ merge_repeats(const struct server_group *group)
 {
 	const uint64_t most = limit_at_last_event(group);
 	struct acl_entry *next[SERVER_GROUP_MAX], *seen[SEARCHED_MAX], *e;
-	struct server *member;
+	struct server *server;
 	size_t count = 0;
 	start_newest(group, next);
-	while ((member = take_newest(group, next, &e)) != NULL) {
+	while ((server = take_newest(group, next, &e)) != NULL) {
 		struct acl_entry *same = NULL;
 		for (size_t i = 0; i < count && i < SEARCHED_MAX && same == NULL; i++)
 			same = is_repeat(seen[i], e) ? seen[i] : NULL;
 		if (same != NULL) {
 			absorb(same, e);
-			drop(member, e);
+			drop(server, e);
 		} else if (count == most) {
-			drop(member, e);
+			drop(server, e);
 		} else {
 			seen[count++ % SEARCHED_MAX] = e;
 		}
@@ -242,7 +242,7 @@ acl_log(struct server *server, struct call *call, struct resp_writer *w)
 	}
 	if (call->argc == 3 && span_is(call->argv[2], "reset")) {
 		for (unsigned i = 0; i < group->count; i++)
-			acl_log_clear(group->members[i]);
+			acl_log_clear(group->servers[i]);
 		resp_simple(w, "OK");
 		return;
 	}

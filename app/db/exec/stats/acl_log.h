@@ -50,5 +50,5 @@ void acl_log_note(struct server *server, const struct session *client,
 void acl_log_note_node(struct server *server, struct span user, struct span address,
 		       struct span local_address);
 void acl_log_clear(struct server *server);
-/* Handles ACL LOG [count | RESET]. With several members, call it inside a barrier. */
+/* Handles ACL LOG [count | RESET]. With several servers, call it inside a barrier. */
 void acl_log(struct server *server, struct call *call, struct resp_writer *w);

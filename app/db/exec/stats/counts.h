@@ -24,7 +24,7 @@ struct rate_sample {
 	struct buffer_sizes largest; /* in the second before */
 };
 
-/* These are one member's shares of sums for INFO clients. What one member has added, another may
+/* These are one server's shares of sums for INFO clients. What one server has added, another may
  * subtract, so a share can be negative. */
 struct client_gauges {
 	int64_t subscribers; /* sessions with a subscription */

@@ -112,7 +112,7 @@ latency_percentile(const struct latency_histogram *histogram, double percent)
 	return bucket_end(LATENCY_BUCKETS - 1);
 }
 
-/* ---- merging the members' samples ---- */
+/* ---- merging the servers' samples ---- */
 
 struct merged {
 	uint32_t count, max_ms;
@@ -135,7 +135,7 @@ merge_sample(struct merged *m, struct latency_sample sample)
 	m->count++;
 }
 
-/* Keeps the newest samples, up to as many as one member has. */
+/* Keeps the newest samples, up to as many as one server has. */
 static void
 merge(struct merged *m, const struct latency_series *s)
 {
@@ -161,16 +161,16 @@ sums_size(const struct server *server, const struct call *call)
 }
 
 static void
-add_share(struct server *member, const struct call *call, struct gathered *g)
+add_share(struct server *server, const struct call *call, struct gathered *g)
 {
 	if (!span_is(call->argv[1], "histogram")) {
 		for (unsigned e = 0; e < LATENCY_EVENT_COUNT; e++)
-			merge((struct merged *)g->sums + e, &member->stats.latency.events[e]);
+			merge((struct merged *)g->sums + e, &server->stats.latency.events[e]);
 		return;
 	}
-	for (unsigned row = 0; row < call_rows(member); row++)
+	for (unsigned row = 0; row < call_rows(server); row++)
 		latency_add((struct latency_histogram *)g->sums + row,
-			    &member->stats.histograms[row]);
+			    &server->stats.histograms[row]);
 }
 
 static const struct gather gather_latency = {.size = sums_size, .share = add_share};
@@ -195,10 +195,9 @@ event_of(struct span name)
 /* ---- LATENCY ---- */
 
 static void
-latency_latest(struct server *server, struct call *call, struct resp_writer *w)
+latency_latest(struct server *server, struct call *, struct resp_writer *w)
 {
 	unsigned known = 0;
-	(void)call;
 	for (unsigned e = 0; e < LATENCY_EVENT_COUNT; e++)
 		known += merged_of(server, e)->count > 0;
 	resp_array(w, known);
@@ -236,7 +235,7 @@ forget(struct server *server, unsigned event)
 {
 	bool known = false;
 	for (unsigned i = 0; i < server->group->count; i++) {
-		struct latency_series *s = &server->group->members[i]->stats.latency.events[event];
+		struct latency_series *s = &server->group->servers[i]->stats.latency.events[event];
 		known |= s->count > 0;
 		memset(s, 0, sizeof(*s));
 	}
@@ -342,11 +341,10 @@ latency_graph(struct server *server, struct call *call, struct resp_writer *w)
 
 /* Reports the events and gives advice. The wording is ours, since no tool parses Redis's. */
 static void
-latency_doctor(struct server *server, struct call *call, struct resp_writer *w)
+latency_doctor(struct server *server, struct call *, struct resp_writer *w)
 {
 	struct text t;
 	unsigned known = 0;
-	(void)call;
 	if (!report_open(server, &t, w))
 		return;
 	if (server->config.latency_monitor_threshold == 0)

@@ -9,7 +9,7 @@
  *   quarter too high. Calls that are timed together (timing.h "Timed together") count with their
  *   mean.
  *
- * Each member has its own. LATENCY and INFO collect them one by one (gather.h).
+ * Each server has its own. LATENCY and INFO collect them one by one (gather.h).
  */
 #pragma once
 #include <stdint.h>

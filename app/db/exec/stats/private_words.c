@@ -1,6 +1,8 @@
 /* app/db/exec/stats/private_words.c - a secret is recognized by the words before it. */
 #include "app/db/exec/stats/private_words.h"
 
+#include <stdcountof.h>
+
 #include "app/db/exec/server_internal.h"
 
 /* Returns whether argv[i - distance] is word. */
@@ -18,9 +20,8 @@ acl_word_is_private(const struct call *call, uint32_t i)
 }
 
 bool
-auth_word_is_private(const struct call *call, uint32_t i)
+auth_word_is_private(const struct call *, uint32_t i)
 {
-	(void)call;
 	return i > 0;
 }
 
@@ -37,7 +38,7 @@ config_word_is_private(const struct call *call, uint32_t i)
 					    "tls-client-key-file-pass"};
 	if (i < 3 || i % 2 == 0 || !span_is(call->argv[1], "set"))
 		return false;
-	for (size_t k = 0; k < sizeof(names) / sizeof(names[0]); k++)
+	for (size_t k = 0; k < countof(names); k++)
 		if (span_is(call->argv[i - 1], names[k]))
 			return true;
 	return false;

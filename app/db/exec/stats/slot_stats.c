@@ -193,7 +193,7 @@ slot_stats_sum(const struct server_group *group, unsigned slot)
 {
 	struct slot_figures sum = {0};
 	for (unsigned i = 0; i < group->count; i++) {
-		const struct slot_stats *s = group->members[i]->stats.slots;
+		const struct slot_stats *s = group->servers[i]->stats.slots;
 		if (s == NULL)
 			continue;
 		sum.ticks += s->slots[slot].ticks;

@@ -1,7 +1,7 @@
 /* app/db/exec/stats/slot_stats.h - the CPU time and the traffic of each slot, for CLUSTER
  * SLOT-STATS.
  *
- * Each member counts its own calls. A call counts for the slot of its first key, together with all
+ * Each server counts its own calls. A call counts for the slot of its first key, together with all
  * that it runs. While cluster-slot-stats-enabled is no, server->stats.slots is NULL, and calls pay
  * nothing: they test for it together with MONITOR (server->observers).
  */
@@ -28,5 +28,5 @@ void slot_stats_end(struct server *server, const struct call *call, struct resp_
 /* Forgets the figures of slots that have left this shard. Call it periodically. */
 void slot_stats_tick(struct server *server);
 void slot_stats_reset(struct server *server);
-/* Returns the sum of all members' figures. Call it inside a barrier. */
+/* Returns the sum of all servers' figures. Call it inside a barrier. */
 struct slot_figures slot_stats_sum(const struct server_group *group, unsigned slot);

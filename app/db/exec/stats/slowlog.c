@@ -208,10 +208,10 @@ least(uint64_t a, uint64_t b)
 	return a < b ? a : b;
 }
 
-/* Each member keeps the full number of entries, since the newest may all be its own. The same limit
+/* Each server keeps the full number of entries, since the newest may all be its own. The same limit
  * applies to the merged log. */
 struct merged_log {
-	uint64_t total, count; /* of the members' entries, and of those below */
+	uint64_t total, count; /* of the servers' entries, and of those below */
 	struct slow_entry *newest[];
 };
 
@@ -230,7 +230,7 @@ merged_size(const struct server *server, const struct call *call)
 
 /* Finds out how many entries of each side stay, and then merges them from the oldest on. */
 static void
-merge(struct server *member, struct merged_log *m, uint64_t room, struct slow_entry *next)
+merge(struct server *server, struct merged_log *m, uint64_t room, struct slow_entry *next)
 {
 	struct slow_entry *own = NULL;
 	uint64_t kept = 0, count = 0;
@@ -243,7 +243,7 @@ merge(struct server *member, struct merged_log *m, uint64_t room, struct slow_en
 			next = TAILQ_NEXT(own, link);
 		}
 	while (m->count > kept)
-		release(member, m->newest[--m->count]);
+		release(server, m->newest[--m->count]);
 	for (m->count = count; own != NULL; own = TAILQ_PREV(own, slow_entries, link)) {
 		while (kept > 0 && m->newest[kept - 1]->id < own->id)
 			m->newest[--count] = m->newest[--kept];
@@ -252,15 +252,15 @@ merge(struct server *member, struct merged_log *m, uint64_t room, struct slow_en
 }
 
 static void
-add_share(struct server *member, const struct call *call, struct gathered *g)
+add_share(struct server *server, const struct call *call, struct gathered *g)
 {
 	struct merged_log *m = g->sums;
 	enum log_kind kind = kind_of(call);
 	if (kind == LOG_KINDS)
 		return;
-	m->total += member->stats.logs[kind].count;
-	merge(member, m, (g->sums_size - sizeof(*m)) / sizeof(struct slow_entry *),
-	      TAILQ_FIRST(&member->stats.logs[kind].entries));
+	m->total += server->stats.logs[kind].count;
+	merge(server, m, (g->sums_size - sizeof(*m)) / sizeof(struct slow_entry *),
+	      TAILQ_FIRST(&server->stats.logs[kind].entries));
 }
 
 static void
@@ -274,10 +274,9 @@ release_merged(struct server *server, struct gathered *g)
 static const struct gather gather_log = {merged_size, add_share, release_merged};
 
 static void
-reply_newest(struct server *server, struct call *call, struct resp_writer *w)
+reply_newest(struct server *server, struct call *, struct resp_writer *w)
 {
 	const struct merged_log *m = server->gathered->sums;
-	(void)call;
 	resp_array(w, m->count);
 	for (uint64_t i = 0; i < m->count; i++)
 		reply_entry(m->newest[i], w);
@@ -318,16 +317,15 @@ log_reset(struct server *server, struct call *call, struct resp_writer *w)
 	if (!take_kind(call, &kind, w))
 		return;
 	for (unsigned i = 0; i < server->group->count; i++)
-		trim(server->group->members[i], kind, 0);
+		trim(server->group->servers[i], kind, 0);
 	resp_simple(w, "OK");
 }
 
 /* ---- the rows ---- */
 
 enum command_scope
-log_scope(const struct server *server, const struct call *call)
+log_scope(const struct server *, const struct call *call)
 {
-	(void)server;
 	return span_is(call->argv[1], "reset") ? SCOPE_BARRIER : SCOPE_GATHER;
 }
 

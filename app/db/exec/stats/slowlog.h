@@ -25,7 +25,7 @@ struct call;
 
 struct slow_entry {
 	TAILQ_ENTRY(slow_entry) link;
-	_Atomic uint32_t references; /* of its log, and of gathers; any member may free it */
+	_Atomic uint32_t references; /* of its log, and of gathers; any server may free it */
 	uint64_t id, unix_s;
 	uint64_t value; /* microseconds or bytes */
 	size_t size;    /* of this allocation */

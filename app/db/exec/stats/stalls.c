@@ -1,6 +1,8 @@
 /* app/db/exec/stats/stalls.c - finds the cause of a long turn, and describes it as a log entry. */
 #include "app/db/exec/stats/stalls.h"
 
+#include <stdcountof.h>
+
 #include "app/db/exec/server_internal.h"
 #include "proto/base/number.h"
 
@@ -52,12 +54,12 @@ add_entry(struct server *server, enum log_kind kind, enum turn_phase phase, uint
 	char lcore[NUMBER_SIZE_MAX], client[NUMBER_SIZE_MAX];
 	const struct span words[] = {
 		SPAN("stall"),     span_of(phases[phase].name),
-		SPAN("lcore"),     digits(server->member + 1, lcore),
+		SPAN("lcore"),     digits(server->number + 1, lcore),
 		SPAN("command"),   span_of(has_call ? call_row_name(server, slowest->row) : ""),
 		SPAN("client"),    digits(has_call ? slowest->client_id : 0, client),
 		SPAN("preempted"), span_of(preempted ? "yes" : "no"),
 	};
-	slowlog_note_event(server, kind, words, sizeof(words) / sizeof(words[0]), us);
+	slowlog_note_event(server, kind, words, countof(words), us);
 }
 
 /* An lcore that stands still in a barrier is not the cause: the actor reports that. A SLOWLOG

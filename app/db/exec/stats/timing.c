@@ -167,7 +167,7 @@ timing_end(struct server *server, const struct call *call, const struct resp_wri
 	turn_mark_call(server, call, took, now);
 	if (t->ticks != 0)
 		t->ticks = now;
-	if (server->gathered != NULL) { /* the other members' shares count too */
+	if (server->gathered != NULL) { /* the other servers' shares count too */
 		took += server->gathered->ticks;
 		reply = server->gathered->bytes > 0 ? server->gathered->bytes : reply;
 	}

@@ -65,9 +65,8 @@ counted_keys_to(const struct span *argv, uint32_t argc, struct call_keys *out)
 }
 
 bool
-sort_ro_keys(const struct span *argv, uint32_t argc, struct call_keys *out)
+sort_ro_keys(const struct span *, uint32_t argc, struct call_keys *out)
 {
-	(void)argv;
 	*out = (struct call_keys){.first = 1};
 	return argc > 1;
 }
@@ -112,4 +111,14 @@ bitfield_key_flags(const struct span *argv, uint32_t argc)
 			return KEY_RW | KEY_ACCESS | KEY_UPDATE;
 	}
 	return KEY_RO | KEY_ACCESS;
+}
+
+/* With INCR the reply is the new score. The options end at the first score. */
+bool
+zadd_shows_score(const struct span *argv, uint32_t argc)
+{
+	uint32_t i = 2;
+	while (i < argc && span_is_one_of(argv[i], "nx xx gt lt ch"))
+		i++;
+	return i < argc && span_is(argv[i], "incr");
 }

@@ -50,3 +50,5 @@ bool sort_ro_keys(const struct span *argv, uint32_t argc, struct call_keys *out)
 /* These are values of a row's key_flags. They return bits of enum key_flag. */
 unsigned set_key_flags(const struct span *argv, uint32_t argc);
 unsigned bitfield_key_flags(const struct span *argv, uint32_t argc);
+/* This is a value of a row's shows_values. */
+bool zadd_shows_score(const struct span *argv, uint32_t argc);

@@ -21,6 +21,8 @@
  *     a...  TOKEN:a,...  one or more; the comma says that the token is repeated too
  */
 #pragma once
+#include <stdcountof.h>
+
 #include "app/db/config/notify_classes.h"
 #include "app/db/exec/table/command_keys.h"
 #include "app/db/exec/table/command_row.h"
@@ -84,7 +86,7 @@
 
 #define CONTAINER(rows, more) \
 	.traits = TRAIT_CONTAINER | (more), .subcommands = (rows), \
-	.subcommand_count = sizeof(rows) / sizeof((rows)[0])
+	.subcommand_count = countof(rows)
 #define MEMBER(at)            .member_at = (at)
 #define FEED(what)            .effect = EFFECT_##what
 #define EVENTS(form)          .event_form = EVENT_##form
@@ -98,5 +100,5 @@
 	{container "|help", reply_subcommand_help, 2, LOADING | STALE, \
 	 SUB_ABOUT(NULL, acl, "Lists the subcommands")}
 
-#define COMMAND_LIST(rows)    {rows, sizeof(rows) / sizeof((rows)[0])}
+#define COMMAND_LIST(rows)    {rows, countof(rows)}
 /* clang-format on */

@@ -56,7 +56,6 @@ enum command_trait {
 	TRAIT_AT_ONCE = 16,   /* inside MULTI it runs instead of being queued */
 	TRAIT_ALL_SLOTS = 32, /* it reads slots that it does not lock beforehand */
 	TRAIT_RESETS = 64,    /* RESET: it ends the session's subscriptions */
-	TRAIT_EMPTIES = 128,  /* FLUSHALL and FLUSHDB */
 	/* It replaces the value of its last key, which always gives the event "new". */
 	TRAIT_REPLACES = 512,
 	TRAIT_PROBES = 2048,           /* PING: it tells whether the node can be used */
@@ -137,11 +136,11 @@ enum key_flag {
 };
 
 /* These say which arguments are channels that a user needs the right to (access.c). */
-enum command_channels { CHANNELS_NONE, CHANNELS_FIRST, CHANNELS_ALL, CHANNELS_PATTERNS };
+enum command_channels : uint8_t { CHANNELS_NONE, CHANNELS_FIRST, CHANNELS_ALL, CHANNELS_PATTERNS };
 
 #define KEY_SPECS_MAX 3
 
-enum key_find {
+enum key_find : uint8_t {
 	KEY_FIND_RANGE,
 	KEY_FIND_COUNTED, /* argv[first] is their number, and they follow; step 0 means 1 */
 	KEY_FIND_UNKNOWN, /* anywhere */
@@ -150,7 +149,7 @@ enum key_find {
 struct key_spec {
 	uint16_t flags;           /* enum key_flag; 0 ends the list */
 	int8_t first, last, step; /* last counts from first, or from the end if negative */
-	uint8_t find;             /* enum key_find */
+	enum key_find find;
 	/* The keys follow this word, whose search begins at first. If NULL, they begin at first. */
 	const char *keyword;
 	/* Only the first 1/limit of the range holds keys; with 0, all of it does. */
@@ -187,9 +186,12 @@ struct command {
 	uint64_t (*string_end)(const struct call *call, size_t len);
 
 	/* The remaining fields are read only by ACL, COMMAND, MONITOR and SLOWLOG. */
-	uint8_t channels;                                              /* enum command_channels */
+	enum command_channels channels;
 	bool (*is_private)(const struct call *call, uint32_t i);       /* NULL: nothing is secret */
 	unsigned (*key_flags)(const struct span *argv, uint32_t argc); /* of KEY_VARIABLE */
+	/* Returns whether the reply can hold stored values, although the key specification, which
+	 * is that of stock servers, lacks KEY_ACCESS. It may be NULL. */
+	bool (*shows_values)(const struct span *argv, uint32_t argc);
 	struct key_spec specs[KEY_SPECS_MAX];
 	const char *since, *group;
 	const char *categories; /* "@write @string @fast" */

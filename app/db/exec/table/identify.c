@@ -121,7 +121,8 @@ choose_route(const struct server *server, struct call *call)
 		server->commands.scripts.identify(server, call);
 		return;
 	default:
-		if (several && (c->traits & TRAIT_ALL_SLOTS) && server_is_replica(server))
+		if (several && (c->traits & TRAIT_ALL_SLOTS) &&
+		    node_role(server->group) != ROLE_PRIMARY)
 			call->locks |= LOCKS_ANY_KEY; /* wait for a batch of replicated writes */
 		return;
 	}
@@ -132,16 +133,6 @@ call_may_wait(const struct call *call)
 {
 	return call->command != NULL && (call->command->flags & COMMAND_BLOCKING) != 0 &&
 	       call->command->scope == SCOPE_SLOT;
-}
-
-enum pause_level
-server_pause_level(const struct server *server)
-{
-	if (__builtin_expect(server->now_us < server->pause.until_us, false))
-		return server->pause.level;
-	if (!atomic_load_explicit(&server->group->shutting_down, memory_order_relaxed))
-		return group_must_exit(server->group) ? PAUSE_WRITES : PAUSE_NONE;
-	return group_has_handed_over(server->group) ? PAUSE_NONE : PAUSE_WRITES;
 }
 
 ALWAYS_INLINE bool

@@ -160,11 +160,10 @@ reply_usage(const struct subcommand *sub, struct resp_writer *w)
 }
 
 void
-reply_subcommand_help(struct server *server, struct call *call, struct resp_writer *w)
+reply_subcommand_help(struct server *, struct call *call, struct resp_writer *w)
 {
 	const struct command *c = call->command;
 	char line[HELP_LINE_MAX], upper[COMMAND_UPPER_MAX];
-	(void)server;
 	name_in_capitals(c->name, upper);
 	resp_array(w, 1 + 2 * (size_t)c->subcommand_count);
 	snprintf(line, sizeof(line), "%s <subcommand> [<argument> ...]. Subcommands are:", upper);

@@ -1,4 +1,4 @@
-/* app/db/exec/tracking/broadcast.c - BCAST mode. Each member collects the keys that it changes in a
+/* app/db/exec/tracking/broadcast.c - BCAST mode. Each server collects the keys that it changes in a
  * turn, and then sends one message for each prefix to each tracker that has it. */
 #include <string.h>
 
@@ -45,14 +45,6 @@ open_prefix(struct server *server, struct span text)
 	return p;
 }
 
-static bool
-sorts_before(struct span a, struct span b)
-{
-	size_t len = a.len < b.len ? a.len : b.len;
-	int order = len > 0 ? memcmp(a.at, b.at, len) : 0;
-	return order != 0 ? order < 0 : a.len < b.len;
-}
-
 bool
 tracking_add_prefix(struct server *server, struct session *session, struct span prefix)
 {
@@ -62,7 +54,7 @@ tracking_add_prefix(struct server *server, struct session *session, struct span 
 	LIST_FOREACH (interest, &t->interests, of_tracker) {
 		if (span_equal(text_of(interest->prefix), prefix))
 			return true;
-		if (sorts_before(text_of(interest->prefix), prefix))
+		if (span_is_before(text_of(interest->prefix), prefix))
 			before = interest;
 	}
 	interest = a->alloc(a, sizeof(*interest));

@@ -27,7 +27,7 @@ tracking_before_command(struct server *server, const struct call *call)
 {
 	struct tracker *t = call->session->tracker;
 	expire_caching(call->session);
-	if (t->member == server->member)
+	if (t->server_number == server->number)
 		tracker_write(server, t);
 }
 
@@ -42,7 +42,7 @@ tracking_after_command(struct server *server, const struct call *call)
 		t->caching = (session->flags & SESSION_MULTI) != 0 || call_is(call, "client");
 		t->caching_until = session->commands + 1;
 	}
-	if (t->member == server->member)
+	if (t->server_number == server->number)
 		tracker_try_write(server, t);
 }
 

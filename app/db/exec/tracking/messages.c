@@ -1,4 +1,4 @@
-/* app/db/exec/tracking/messages.c - routes a message to its recipient's member, and queues it there
+/* app/db/exec/tracking/messages.c - routes a message to its recipient's server, and queues it there
  * until it may be written (tracking.h "Never inside a reply"). */
 #include <string.h>
 
@@ -77,9 +77,9 @@ tracker_tell(struct server *server, struct tracker *t, enum tracking_message kin
 	struct tracker *to = t;
 	if (redirect != 0)
 		to = tracker_find(server->group->tracking, (uint64_t)redirect);
-	unsigned member = to != NULL ? to->member : t->member;
-	if (member != server->member) {
-		server->hooks.serve.publish(server->hooks.serve.owner, UINT32_C(1) << member, kind,
+	unsigned number = to != NULL ? to->server_number : t->server_number;
+	if (number != server->number) {
+		server->hooks.serve.publish(server->hooks.serve.owner, UINT32_C(1) << number, kind,
 					    (struct span){(const uint8_t *)&id, sizeof(id)}, text);
 		server->locks.published++;
 	} else if (to != NULL) {
@@ -112,7 +112,7 @@ tracking_tell_all(struct server *server)
 				tracker_tell(server, t, INVALIDATE_ALL, SPAN(""));
 }
 
-/* Only our own sessions are told, since mail to other members could be dropped again. */
+/* Only our own sessions are told, since mail to other servers could be dropped again. */
 void
 tracking_note_lost_mail(struct server *server)
 {
@@ -168,7 +168,7 @@ write_message(const struct tracker *t, enum tracking_message kind, struct span t
 	}
 }
 
-/* The tracker stays in the member's list, so that its output is sent at the end of the turn. */
+/* The tracker stays in the server's list, so that its output is sent at the end of the turn. */
 void
 tracker_write(struct server *server, struct tracker *t)
 {

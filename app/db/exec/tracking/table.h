@@ -1,6 +1,6 @@
 /* app/db/exec/tracking/table.h - which sessions have read which keys.
  *
- * Each slot has its own hash table, which belongs to the holder of the slot's lock. Any member may
+ * Each slot has its own hash table, which belongs to the holder of the slot's lock. Any server may
  * free what another has allocated, so the allocators must be those for keys.
  */
 #pragma once
@@ -22,7 +22,7 @@ struct tracked_key {
 struct key_table {
 	struct key_table *next; /* of a retired table */
 	_Atomic uint64_t keys, items;
-	/* One member at a time evicts. These two fields are that member's, or the one's that frees
+	/* One server at a time evicts. These two fields are that server's, or the one's that frees
 	 * the table. */
 	_Atomic bool evicting;
 	uint32_t cursor;                                 /* a slot */
@@ -36,8 +36,8 @@ struct id_filter {
 	const void *owner;
 };
 
-struct key_table *key_table_create(struct allocator *a); /* NULL: no memory */
-/* Frees about count keys of a table that no other member uses. Returns true when it has freed the
+[[nodiscard]] struct key_table *key_table_create(struct allocator *a); /* NULL: no memory */
+/* Frees about count keys of a table that no other server uses. Returns true when it has freed the
  * table itself. */
 bool key_table_free_some(struct key_table *t, struct allocator *a, uint64_t count);
 

@@ -4,8 +4,8 @@
 
 #include "app/db/exec/tracking/tracking_internal.h"
 
-#define ACT_AFTER_US 1000000 /* so clients that come and go cost a member one barrier a second */
-#define ENDED_MAX    1024u   /* trackers of a member that wait for that barrier */
+#define ACT_AFTER_US 1000000 /* so clients that come and go cost a server one barrier a second */
+#define ENDED_MAX    1024u   /* trackers of a server that wait for that barrier */
 
 struct tracker *
 tracker_find(const struct tracking *all, uint64_t id)
@@ -46,9 +46,9 @@ tracking_is_local(const struct server *server, const struct session *session,
 bool
 tracking_finds_target(const struct server *server, uint64_t id)
 {
-	unsigned member;
+	unsigned number;
 	if (is_alone(server))
-		return session_find(server->group, id, &member) != NULL;
+		return session_find(server->group, id, &number) != NULL;
 	return tracker_find(server->group->tracking, id) != NULL;
 }
 
@@ -67,7 +67,7 @@ open_registry(struct server *server)
 }
 
 static bool
-open_tracker(struct server *server, struct session *session, unsigned member)
+open_tracker(struct server *server, struct session *session, unsigned number)
 {
 	struct allocator *a = server->watch_allocator;
 	if (session->tracker != NULL)
@@ -75,7 +75,7 @@ open_tracker(struct server *server, struct session *session, unsigned member)
 	struct tracker *t = a->alloc(a, sizeof(*t));
 	if (t == NULL)
 		return false;
-	*t = (struct tracker){.id = session->id, .member = member, .session = session};
+	*t = (struct tracker){.id = session->id, .server_number = number, .session = session};
 	_Atomic(struct tracker *) *chain = &server->group->tracking->chains[t->id % TRACKER_CHAINS];
 	while (!atomic_compare_exchange_weak(chain, &t->next, t))
 		;
@@ -87,11 +87,11 @@ open_tracker(struct server *server, struct session *session, unsigned member)
 static bool
 open_target(struct server *server, uint64_t id)
 {
-	unsigned member;
+	unsigned number;
 	if (!is_alone(server)) /* it is a target already */
 		return true;
-	struct session *target = session_find(server->group, id, &member);
-	if (!open_tracker(server, target, member))
+	struct session *target = session_find(server->group, id, &number);
+	if (!open_tracker(server, target, number))
 		return false;
 	target->tracker->is_target = true;
 	return true;
@@ -101,7 +101,7 @@ static void
 choose_listening(const struct server_group *group)
 {
 	for (unsigned i = 0; i < group->count; i++)
-		watch_choose_listening(group->members[i]);
+		watch_choose_listening(group->servers[i]);
 }
 
 static bool
@@ -122,7 +122,7 @@ bool
 tracking_start(struct server *server, struct session *session,
 	       const struct tracking_settings *settings)
 {
-	if (!open_registry(server) || !open_tracker(server, session, server->member) ||
+	if (!open_registry(server) || !open_tracker(server, session, server->number) ||
 	    (settings->redirect != 0 && !open_target(server, (uint64_t)settings->redirect)))
 		return false;
 	struct tracker *t = session->tracker;
@@ -273,9 +273,9 @@ free_registry(struct server *server)
 	for (unsigned i = 0; i < TRACKER_CHAINS; i++)
 		for (struct tracker *t = all->chains[i]; t != NULL; t = t->next)
 			if (!tracker_has_ended(t))
-				end_tracker(group->members[t->member], t);
+				end_tracker(group->servers[t->server_number], t);
 	for (unsigned i = 0; i < group->count; i++)
-		tracking_act(group->members[i]);
+		tracking_act(group->servers[i]);
 	server->watch_allocator->release(server->watch_allocator, all, sizeof(*all));
 	group->tracking = NULL;
 }
@@ -284,7 +284,7 @@ void
 tracking_free(struct server *server)
 {
 	struct key_table *table;
-	if (server->member == 0 && server->group != NULL && server->group->tracking != NULL)
+	if (server->number == 0 && server->group != NULL && server->group->tracking != NULL)
 		free_registry(server);
 	broadcast_free(server);
 	while ((table = server->tracking.retired) != NULL) {

@@ -2,10 +2,10 @@
  * cached change.
  *
  *     a read --> the table: key -> session ids (table.h)       BCAST: prefixes (broadcast.c)
- *     a change --> invalidation --serve_hooks.publish--> the recipient's member, which queues it
+ *     a change --> invalidation --serve_hooks.publish--> the recipient's server, which queues it
  *     the queue --between two replies, and at the end of a turn--> the connection
  *
- * - Rule "Trackers without locks". Any member reads trackers without a lock. A session's member
+ * - Rule "Trackers without locks". Any server reads trackers without a lock. A session's server
  *   adds its tracker and changes its settings atomically. A barrier is needed to turn tracking on
  *   or off for the node, to change prefixes, and to find a new target of redirections. A session
  *   that ends gets no more messages at once, and its tracker is freed in a later barrier, together
@@ -14,7 +14,7 @@
  *   of the key's slot. The invalidation is in the mail before that lock is released (locks.h
  *   "Locked until appended"). So it precedes the reply to any command that its client sends after
  *   the write was acknowledged. With BCAST it is mailed later in the turn, before the replies of
- *   the member that made the change leave.
+ *   the server that made the change leave.
  * - Rule "Never inside a reply". An invalidation is never written inside a reply, nor before a
  *   reply that is under way. That reply may have the old value.
  * - Rule "No lost invalidation". No invalidation is lost. Without memory a client is told more than
@@ -65,8 +65,8 @@ struct tracking_totals {
 	uint64_t clients, keys, items, prefixes;
 };
 
-/* This is one member's part of the state. Zeroed, it is empty. */
-struct tracking_member {
+/* This is one server's part of the state. Zeroed, it is empty. */
+struct server_tracking {
 	LIST_HEAD(, tracker) queued; /* our trackers that have messages to write */
 	LIST_HEAD(, tracker) ended;  /* a later barrier frees these together */
 	uint32_t ended_count;
@@ -118,10 +118,10 @@ bool tracking_is_on(const struct server_group *group);
 void tracking_note_change(struct server *server, const struct key *key, bool expired);
 /* Invalidates all keys for all clients. Call it inside a barrier. */
 void tracking_note_flush(struct server *server);
-/* Takes a message that another member has passed to serve_hooks.publish. */
+/* Takes a message that another server has passed to serve_hooks.publish. */
 void tracking_receive(struct server *server, enum tracking_message kind, struct span channel,
 		      struct span text);
-/* Call it when mail for this member was dropped (rule "No lost invalidation"). */
+/* Call it when mail for this server was dropped (rule "No lost invalidation"). */
 void tracking_note_lost_mail(struct server *server);
 /* Mails the turn's broadcasts so far. Call it wherever replies to earlier writes may leave before
  * the end of the turn (rule "Invalidate under the lock"): before a script, a transaction, a
@@ -142,5 +142,5 @@ void tracking_close(struct server *server, struct session *session);
 bool tracking_wants_barrier(const struct server *server);
 /* Removes the trackers of ended sessions. Call it inside a barrier. */
 void tracking_act(struct server *server);
-/* Frees the member's state, and for the first member that of the group. */
+/* Frees the server's state, and for the first server that of the group. */
 void tracking_free(struct server *server);

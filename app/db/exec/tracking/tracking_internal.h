@@ -5,14 +5,14 @@
 #include "app/db/exec/tracking/tracking.h"
 #include "app/db/store/buffer.h"
 
-#define TRACKER_CHAINS 16381u /* a prime, since the ids of one member have a stride */
+#define TRACKER_CHAINS 16381u /* a prime, since the ids of one server have a stride */
 
 /* This belongs to a session that has turned tracking on, or has been named in a redirection. It
  * stays until the session ends. */
 struct tracker {
 	struct tracker *next; /* in its chain of the registry */
 	uint64_t id;
-	unsigned member; /* that has the session */
+	unsigned server_number; /* that has the session */
 	struct {
 		_Atomic unsigned options;
 		_Atomic int64_t redirect;
@@ -20,12 +20,12 @@ struct tracker {
 	LIST_HEAD(, interest) interests; /* by ascending prefix */
 	bool is_target;                  /* it has been named in a redirection */
 	_Atomic bool ended;
-	/* These belong to the member that runs the session's command. */
+	/* These belong to the server that runs the session's command. */
 	bool caching;
 	uint64_t caching_until; /* the last value of session.commands that it applies to */
-	/* These belong to the session's member. */
+	/* These belong to the session's server. */
 	struct session *session;
-	LIST_ENTRY(tracker) link; /* in the member's list of queued or of ended trackers */
+	LIST_ENTRY(tracker) link; /* in the server's list of queued or of ended trackers */
 	struct buffer messages;   /* the numbers are of enum tracking_message */
 	bool queued, broken;
 	/* A message found no room, so all keys are to be invalidated (tracking.h
@@ -75,7 +75,7 @@ struct tracker *tracker_find(const struct tracking *all, uint64_t id);
 
 /* ---- keys.c ---- */
 
-/* Hands the group's table to this member, which frees it in steps. Call it inside a barrier. */
+/* Hands the group's table to this server, which frees it in steps. Call it inside a barrier. */
 void tracking_retire_table(struct server *server);
 
 /* ---- messages.c ---- */
@@ -102,7 +102,7 @@ bool tracker_try_write(struct server *server, struct tracker *t);
 
 /* ---- broadcast.c ---- */
 
-/* Notes a change for the turn's broadcast. writer is as in struct tracking_member. */
+/* Notes a change for the turn's broadcast. writer is as in struct server_tracking. */
 void broadcast_note(struct server *server, const struct key *key, uint64_t writer);
 void broadcast_send(struct server *server);
 /* Removes all prefixes of a tracker. Call it inside a barrier. */

@@ -3,6 +3,7 @@
 
 #include <errno.h>
 #include <poll.h>
+#include <stdcountof.h>
 #include <stdlib.h>
 #include <string.h>
 #include <sys/eventfd.h>
@@ -144,7 +145,7 @@ serve_stacks(void *neighbours)
 	while (!atomic_load(&n->stopping)) {
 		int wait_ms = router_refresh(&n->router);
 		activity_rest(&n->activity);
-		poll(fds, sizeof(fds) / sizeof(fds[0]), wait_ms);
+		poll(fds, countof(fds), wait_ms);
 		activity_step(&n->activity);
 		if (fds[0].revents != 0)
 			eventfd_read(n->bell, &rings);
@@ -206,7 +207,7 @@ neighbours_stop(struct neighbours *n)
 		wake(n);
 		pthread_join(n->thread, NULL);
 	}
-	for (size_t i = 0; i < sizeof(fds) / sizeof(fds[0]); i++)
+	for (size_t i = 0; i < countof(fds); i++)
 		if (fds[i] >= 0)
 			close(fds[i]);
 	free(n->feeds);

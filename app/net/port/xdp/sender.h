@@ -23,4 +23,5 @@ void sender_close(struct sender *sender);
 void sender_prepare_long(struct rte_mbuf *frame);
 /* Returns how many frames it has sent and freed, and never blocks. The others are then the last
  * ones of the array, in their order. No frame overtakes one of its own connection. */
-uint16_t sender_send(const struct sender *sender, struct rte_mbuf **frames, uint16_t count);
+[[nodiscard]] uint16_t sender_send(const struct sender *sender, struct rte_mbuf **frames,
+				   uint16_t count);

@@ -3,6 +3,7 @@
 
 #include <errno.h>
 #include <fcntl.h>
+#include <stdcountof.h>
 #include <unistd.h>
 
 #include <rte_mbuf.h>
@@ -32,7 +33,7 @@ void
 syns_close(struct syns *syns)
 {
 	const int fds[] = {syns->pipe[0], syns->pipe[1], syns->raw[0], syns->raw[1]};
-	for (size_t i = 0; i < RTE_DIM(fds); i++)
+	for (size_t i = 0; i < countof(fds); i++)
 		if (fds[i] >= 0)
 			close(fds[i]);
 }

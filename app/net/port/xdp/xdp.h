@@ -76,4 +76,5 @@ void xdp_follow_queues(struct xdp *xdp, const struct interface *now);
 
 /* Only one lcore at a time may use a queue. xsk.h and sender.h have the contracts. */
 uint16_t xdp_receive(struct xdp *xdp, uint16_t queue, struct rte_mbuf **frames, uint16_t max);
-uint16_t xdp_send(struct xdp *xdp, uint16_t queue, struct rte_mbuf **frames, uint16_t count);
+[[nodiscard]] uint16_t xdp_send(struct xdp *xdp, uint16_t queue, struct rte_mbuf **frames,
+				uint16_t count);

@@ -14,8 +14,8 @@ struct cluster_words { /* the bytes of the arguments follow argv */
 };
 
 /* Returns a copy of the command, which rte_free() releases, or NULL if there is no memory. */
-struct cluster_words *cluster_words_copy(const struct span *argv, uint32_t argc);
+[[nodiscard]] struct cluster_words *cluster_words_copy(const struct span *argv, uint32_t argc);
 /* Mails a copy, which the receiver frees. Returns false if the ring is full or there is no
  * memory. */
-bool cluster_words_send(struct mailboxes *mailboxes, unsigned from, unsigned to,
-			const struct span *argv, uint32_t argc);
+[[nodiscard]] bool cluster_words_send(struct mailboxes *mailboxes, unsigned from, unsigned to,
+				      const struct span *argv, uint32_t argc);

@@ -63,7 +63,6 @@ enum mail_kind {
 	/* Control -> data 1: a login on the bus has failed. a is a struct cluster_words with the
 	 * user and the two ends of the link, which the receiver frees. */
 	MAIL_LOGIN_FAILED,
-	MAIL_KIND_COUNT,
 };
 
 /* The ring copies these 32 bytes. */
@@ -79,13 +78,14 @@ struct mailboxes;
 /* Creates the rings between lcores, a number that includes control. node is the node's number in
  * this process, and idles[i] wakes lcore i and must outlive the rings. Returns NULL and sets
  * rte_errno on failure. */
-struct mailboxes *mailboxes_create(unsigned node, unsigned lcores, struct idle *const *idles);
+[[nodiscard]] struct mailboxes *mailboxes_create(unsigned node, unsigned lcores,
+						 struct idle *const *idles);
 /* Call this when all lcores have stopped. What unread mail points to is not freed. */
 void mailboxes_destroy(struct mailboxes *mailboxes);
 /* Sends a mail and wakes its receiver. Only lcore from may call it. Returns false if the ring is
  * full (rule "Full rings"). */
-bool mail_send(struct mailboxes *mailboxes, unsigned from, unsigned to, enum mail_kind kind,
-	       uint64_t a, uint64_t b);
+[[nodiscard]] bool mail_send(struct mailboxes *mailboxes, unsigned from, unsigned to,
+			     enum mail_kind kind, uint64_t a, uint64_t b);
 /* Returns whether the ring is more than half full. */
 bool mail_is_backed_up(const struct mailboxes *mailboxes, unsigned from, unsigned to);
 /* These return an inbox for messages, and wake its receiver. Any lcore may call them. */

@@ -34,7 +34,8 @@ struct remote_parts { /* in order */
 
 /* Returns an empty part that belongs to lcore and has room for so many bytes, or NULL without
  * memory. */
-struct remote_part *remote_part_create(struct allocator *allocator, unsigned lcore, size_t room);
+[[nodiscard]] struct remote_part *remote_part_create(struct allocator *allocator, unsigned lcore,
+						     size_t room);
 void remote_parts_add(struct remote_parts *parts, struct remote_part *part);
 /* Moves all parts of more to the end of parts. */
 void remote_parts_join(struct remote_parts *parts, struct remote_parts *more);

@@ -12,6 +12,7 @@
 #include "tests/sim/node/chaos/recovery.h"
 #include "tests/sim/node/env.h"
 #include "tests/sim/node/volume.h"
+#include "tests/unit/cluster/view_check.h"
 
 #define MACHINES       3
 #define DIRECTIVES_MAX 13

@@ -312,8 +312,8 @@ START_TEST(a_connection_that_ends_fails_the_run)
 {
 	start((struct bench_options){.requests = 100});
 	turn();
-	load_lost(fake.load, "the server closed a connection");
-	load_lost(fake.load, "second");
+	load_fail(fake.load, "the server closed a connection");
+	load_fail(fake.load, "second");
 	ck_assert_int_eq(fake.load->phase, LOAD_FAILED);
 	ck_assert_str_eq(fake.load->failure, "the server closed a connection");
 	load_destroy(fake.load);

@@ -30,27 +30,37 @@ some_noise(void)
 START_TEST(the_sender_of_a_knock_is_a_valid_id)
 {
 	struct node_id id = bus_knock_sender((const uint8_t *)"\x00\x01\xab\xff"
-							      "0123456789");
-	ck_assert_mem_eq(id.bytes, "pollis1knock0001abff30313233343536373839", NODE_ID_LEN);
-	ck_assert(node_id_is_valid(&id) && bus_is_knock_sender(&id));
+							      "012345678");
+	ck_assert_mem_eq(id.bytes, "pollis1knockv20001abff303132333435363738", NODE_ID_LEN);
+	ck_assert(node_id_is_valid(&id) && bus_is_knock_sender(&id) && bus_knocker_signs(&id));
+	id.bytes[12] = 'a';
+	ck_assert(bus_is_knock_sender(&id) && !bus_knocker_signs(&id));
 	id.bytes[11] = 'j';
 	ck_assert(!bus_is_knock_sender(&id));
 }
 END_TEST
 
-START_TEST(a_challenge_has_one_length_and_its_fields_in_order)
+START_TEST(a_challenge_has_two_lengths_and_its_fields_in_order)
 {
 	struct bus_challenge c;
 	prng_seed(&prng, 1);
-	fill(bytes, 113);
-	ck_assert(!bus_challenge_decode((struct span){bytes, 111}, &c));
-	ck_assert(!bus_challenge_decode((struct span){bytes, 113}, &c));
-	ck_assert(bus_challenge_decode((struct span){bytes, 112}, &c));
+	fill(bytes, 200);
+	bytes[112] = 1;
+	for (size_t len = 0; len < 200; len++)
+		ck_assert(bus_challenge_decode((struct span){bytes, len}, &c) ==
+			  (len == 112 || len == 177));
+	ck_assert(c.is_signed && c.is_direct);
+	ck_assert_mem_eq(c.signature, bytes + 113, 64);
+	ck_assert_uint_eq(bus_challenge_encode(&c, again), 177);
+	ck_assert_mem_eq(again, bytes, 177);
+	bytes[112] = 2;
+	ck_assert(!bus_challenge_decode((struct span){bytes, 177}, &c));
+	ck_assert(bus_challenge_decode((struct span){bytes, 112}, &c) && !c.is_signed);
 	ck_assert_mem_eq(c.random, bytes, 16);
 	ck_assert_mem_eq(c.key.bytes, bytes + 16, 32);
 	ck_assert_mem_eq(c.identity, bytes + 48, 32);
 	ck_assert_mem_eq(c.place, bytes + 80, 32);
-	bus_challenge_encode(&c, again);
+	ck_assert_uint_eq(bus_challenge_encode(&c, again), 112);
 	ck_assert_mem_eq(again, bytes, 112);
 }
 END_TEST
@@ -140,7 +150,7 @@ int
 main(void)
 {
 	return RUN_CASES("admission", the_sender_of_a_knock_is_a_valid_id,
-			 a_challenge_has_one_length_and_its_fields_in_order,
+			 a_challenge_has_two_lengths_and_its_fields_in_order,
 			 a_login_has_its_kind_and_lengths_first,
 			 random_proofs_survive_a_round_trip_and_end_only_between_logins,
 			 a_proof_has_a_limit_for_its_logins_and_one_for_its_bytes,

@@ -1,5 +1,6 @@
 /* tests/unit/proto/bus/test_codec.c - every type both ways, every field in its
  * place, every length that lies. */
+#include "proto/base/prng.h"
 #include "tests/unit/proto/bus/frames.h"
 
 /* Offsets of a stock frame, written out again so that a slip in codec.c shows. */
@@ -51,6 +52,8 @@ check_same_gossip(const struct bus_gossip *a, const struct bus_gossip *b)
 	ck_assert_uint_eq(a->cport, b->cport);
 	ck_assert_uint_eq(a->pport, b->pport);
 	ck_assert_uint_eq(a->flags, b->flags);
+	ck_assert_mem_eq(&a->credential, &b->credential, sizeof(a->credential));
+	ck_assert(a->is_reached == b->is_reached);
 }
 
 static void
@@ -471,6 +474,43 @@ START_TEST(a_zone_is_read_and_one_that_is_too_long_is_skipped)
 }
 END_TEST
 
+START_TEST(random_keys_of_gossip_read_back_and_have_one_length)
+{
+	struct bus_gossip gossip[20];
+	uint8_t bytes[DATA_AT + 20 * (GOSSIP_LEN + 33) + 16];
+	struct bus_msg msg = {.head = head_of(BUS_PING)}, back;
+	struct prng prng;
+	prng_seed(&prng, 1);
+	msg.head.message_flags |= BUS_EXT_DATA;
+	for (unsigned round = 0; round < 200; round++) {
+		uint16_t count = (uint16_t)prng_below(&prng, 21);
+		msg.ping = (struct bus_ping){count, BUS_EXT_KEYS, .gossip = gossip};
+		for (struct bus_gossip *g = gossip; g < gossip + count; g++) {
+			*g = (struct bus_gossip){.credential.state = (uint8_t)prng_below(&prng, 5),
+						 .is_reached = prng_below(&prng, 2) != 0};
+			for (unsigned i = 0;
+			     i < BUS_KEY_SIZE && g->credential.state >= CREDENTIAL_KEYED; i++)
+				g->credential.key.bytes[i] = (uint8_t)prng_next(&prng);
+		}
+		size_t len = bus_encoded_len(&msg), at = DATA_AT + (size_t)count * GOSSIP_LEN;
+		ck_assert_uint_eq(len, at + 8 + ((size_t)count * 33 + 7) / 8 * 8);
+		bus_encode(&msg, bytes);
+		ck_assert_int_eq(bus_decode((struct span){bytes, len}, room, &back), BUS_OK);
+		check_same(&msg, &back);
+		if (count == 0)
+			continue;
+		ck_assert_uint_eq(bytes[at + 8],
+				  gossip[0].credential.state + 128u * gossip[0].is_reached);
+		bytes[at + 8] = 5;
+		ck_assert_int_eq(bus_decode((struct span){bytes, len}, room, &back),
+				 BUS_DROP_EXTENSION);
+	}
+	ck_assert_int_eq(
+		decode_with((const uint8_t *)"\0\0\0\20\x50\1\0\0\0\0\0\0\0\0\0", 16, 1, &back),
+		BUS_DROP_EXTENSION);
+}
+END_TEST
+
 START_TEST(a_name_is_taken_up_to_its_limit)
 {
 	uint8_t extension[8 + BUS_NAME_MAX + 8] = {0, 0, 1, 8, 0, 1};
@@ -658,7 +698,9 @@ main(void)
 		lengths_of_a_publish_do_not_wrap,
 		the_length_of_a_frame_is_known_from_its_first_bytes,
 		gossip_is_taken_up_to_its_limit, unknown_extensions_are_passed_over_and_counted,
-		a_zone_is_read_and_one_that_is_too_long_is_skipped, a_name_is_taken_up_to_its_limit,
+		a_zone_is_read_and_one_that_is_too_long_is_skipped,
+		random_keys_of_gossip_read_back_and_have_one_length,
+		a_name_is_taken_up_to_its_limit,
 		names_that_are_absent_come_out_empty_and_the_last_of_two_counts,
 		extensions_of_ids_have_one_length, forgotten_nodes_are_taken_up_to_their_limit,
 		texts_end_in_zeros_whatever_was_sent,

@@ -7,7 +7,7 @@
 
 #define WITNESS_LEN 25
 
-/* The lengths of release 0.4.0, by number. A text may follow WITNESS_LEN. */
+/* The lengths of release 0.5.0, by number. A text may follow WITNESS_LEN. */
 static const uint8_t lengths[] = {0,  3,           64, WITNESS_LEN, 16, 24, 24, 24, 24, 64,
 				  64, WITNESS_LEN, 8,  48,          8,  32, 8,  8,  9,  34};
 static const uint8_t counting[] = "\x01\x02\x03\x04\x05\x06\x07\x08\x09\x0a\x0b\x0c\x0d\x0e\x0f\x10"
@@ -73,7 +73,7 @@ START_TEST(every_field_keeps_its_place)
 	ck_assert(m.witness.number == first && m.witness.position_epoch == second);
 	ck_assert(m.witness.position_offset == third && m.witness.whole == 0x19);
 	m = decode_counting(MODULE_RENEW);
-	ck_assert(m.beat.term == first && m.beat.sent_ms == second && m.beat.timeout_ms == third);
+	ck_assert(m.beat.series == first && m.beat.sent_ms == second && m.beat.timeout_ms == third);
 	ck_assert_uint_eq(m.age_ms, 0x191a1b1c1d1e1f20);
 	ck_assert_uint_eq(decode_counting(MODULE_DISREGARD).replica.bytes[0], 0x19);
 	ck_assert_uint_eq(decode_counting(MODULE_AGREE).replica.bytes[0], 0x19);
@@ -91,6 +91,8 @@ START_TEST(the_messages_that_begin_a_link_keep_their_numbers)
 {
 	ck_assert_int_eq(MODULE_CHALLENGE, 20);
 	ck_assert_int_eq(MODULE_PROOF, 21);
+	ck_assert_int_eq(MODULE_FIRST_PROOF, 22);
+	ck_assert_int_eq(MODULE_HEARD_AT, 23);
 }
 END_TEST
 

@@ -41,7 +41,6 @@ START_TEST(a_tcp_segment_is_read_field_by_field)
 	ck_assert(!p.link_broadcast);
 	ck_assert_uint_eq(p.source_port, 51000);
 	ck_assert_uint_eq(p.destination_port, 6379);
-	ck_assert_uint_eq(p.l3_offset, 14);
 	ck_assert_uint_eq(p.l4_offset, 34);
 	ck_assert_uint_eq(p.payload_offset, 54);
 	ck_assert_uint_eq(p.payload_len, 10);

@@ -1,6 +1,6 @@
 golden_rdb = '-DGOLDEN_RDB="' + meson.project_source_root() / 'tests/golden/rdb' + '"'
 rdb_transcript = static_library('rdb_transcript', 'transcript.c', override_options: quick, dependencies: [proto_dep, check], c_args: march)
-foreach name : ['dump', 'lzf', 'packed', 'reader', 'writer']
+foreach name : ['dump', 'lzf', 'packed', 'reader', 'recall_note', 'writer']
   test('unit/rdb_' + name,
     executable('test_rdb_' + name, 'test_' + name + '.c',
       override_options: quick, dependencies: [proto_dep, check], link_with: rdb_transcript, c_args: march + golden_rdb),

@@ -6,6 +6,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "proto/base/prng.h"
 #include "proto/rdb/intset.h"
 #include "proto/rdb/listpack.h"
 #include "proto/rdb/short_strings.h"
@@ -289,10 +290,45 @@ START_TEST(a_listpack_with_more_elements_than_it_announces_is_not_read)
 }
 END_TEST
 
+/* Redis 7.0 ends an entry of 16,383 bytes with 00 ff ff, and Redis 8.8.0 with 7f ff. */
+START_TEST(short_back_lengths_are_padded_and_nothing_else_changes)
+{
+	enum { BORDER = 16378, ENTRIES = 6, SIZE = (ENTRIES + 1) * BORDER };
+	static uint8_t text[BORDER + 1], right[SIZE], mixed[SIZE], padded[SIZE];
+	struct prng prng;
+	prng_seed(&prng, 1);
+	memset(text, 'x', sizeof(text));
+	for (unsigned round = 0; round < 200; round++) {
+		size_t right_len = LISTPACK_HEAD_SIZE, mixed_len = LISTPACK_HEAD_SIZE;
+		uint32_t count = (uint32_t)prng_below(&prng, ENTRIES + 1), seen;
+		for (uint32_t i = 0; i < count; i++) {
+			size_t len = prng_below(&prng, 2) ? BORDER - 1 + prng_below(&prng, 3)
+							  : prng_below(&prng, 200);
+			right_len += listpack_put(right + right_len, (struct span){text, len});
+			mixed_len += listpack_put(mixed + mixed_len, (struct span){text, len});
+			if (len == BORDER)
+				ck_assert_mem_eq(right + right_len - 4, "x\0\xff\xff", 4);
+			if (len == BORDER && prng_below(&prng, 2)) {
+				mixed_len--;
+				mixed[mixed_len - 2] = 0x7f;
+			}
+		}
+		listpack_seal(right, ++right_len, count);
+		listpack_seal(mixed, ++mixed_len, count);
+		struct span blob = {mixed, mixed_len};
+		ck_assert_int_eq(listpack_check(blob, &seen), PACKED_OK);
+		ck_assert_uint_eq(listpack_pad(NULL, blob), right_len);
+		ck_assert_uint_eq(listpack_pad(padded, blob), right_len);
+		ck_assert_int_eq(memcmp(padded, right, right_len), 0);
+	}
+}
+END_TEST
+
 int
 main(void)
 {
-	return RUN_CASES("packed", entries_of_every_form, what_is_wrong_has_a_name,
+	return RUN_CASES("packed", short_back_lengths_are_padded_and_nothing_else_changes,
+			 entries_of_every_form, what_is_wrong_has_a_name,
 			 every_truncation_is_refused,
 			 a_listpack_with_more_elements_than_it_announces_is_not_read,
 			 a_flipped_bit_is_refused_or_makes_another_blob_as_good);

@@ -258,13 +258,14 @@ START_TEST(items_of_every_kind)
 		{"REDIS0009", SPAN("\xfe\x0f\xfb\x02\x40\x01"),
 		 "select number=15\nresize number=2 second=1\n"},
 		{"REDIS0012", SPAN("\xf4\x01\x02\x03"), "slot_info number=1 second=2\n"},
-		{"REDIS0012", SPAN("\xf3"), "bad_opcode\n"},
+		{"VALKEY080", SPAN("\xf1"), "bad_opcode\n"},
 		{"VALKEY080", SPAN("\xf4"), "bad_opcode\n"},
 		{"REDIS0010", SPAN("\xf6"),
 		 /* Functions before they were released. */
 		 "bad_opcode\n"},
 		{"REDIS0010", SPAN("\xf5\x03lib"), "function bytes=3:lib\n"},
 		{"VALKEY080", SPAN("\xf3\x01j\x02\x00\x05\x07\x07"),
+		 /* RDB_SLOT_IMPORT is Valkey's alone. */
 		 "slot_import\nstring bytes=1:j\ncount number=2\nnumber number=0\nnumber number=5\n"
 		 "number number=7\nnumber number=7\nvalue_end\n"},
 		{"REDIS0010",
@@ -317,9 +318,11 @@ START_TEST(what_is_wrong_in_an_item_has_a_name)
 		enum rdb_event expected;
 		const char *transcript;
 	} cases[] = {
-		{SPAN("\xf3"), RDB_BAD_OPCODE,
-		 /* RDB_SLOT_IMPORT is Valkey's alone. */
-		 "bad_opcode\n"},
+		{SPAN("\xf0"), RDB_BAD_OPCODE, "bad_opcode\n"},
+		{SPAN("\xf1\xff"), RDB_BAD_OPCODE, "bad_opcode\n"}, /* an attribute without a key */
+		{SPAN("\xf1\x00\x01k\x01v"), RDB_BAD_ATTRIBUTE, "bad_attribute key=1:k\n"},
+		{SPAN("\xf1\xf3\x01META\x02\x07\x05\x01x\x00\x00\x01k\x01v"), RDB_BAD_ATTRIBUTE,
+		 "bad_attribute key=1:k\n"},
 		{SPAN("\xfe\xc0"), RDB_BAD_ENCODING, "bad_encoding\n"},
 		{SPAN("\x00\xc3\x00\x01"), RDB_BAD_COMPRESSED, "bad_compressed\n"},
 		{SPAN("\xf7\x21\x06"), RDB_BAD_MODULE, "module_aux number=33\nbad_module\n"},

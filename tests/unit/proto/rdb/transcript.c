@@ -65,7 +65,8 @@ transcript_event(struct transcript *t, const struct rdb_reader *r, enum rdb_even
 	const struct rdb_item *item = &r->item;
 	uint64_t bits;
 	transcript_add(t, rdb_event_name(event), strlen(rdb_event_name(event)));
-	if (transcript_is(event, (enum rdb_event[]){RDB_AUX, RDB_KEY, RDB_BAD_TYPE}, 3))
+	if (transcript_is(event,
+			  (enum rdb_event[]){RDB_AUX, RDB_KEY, RDB_BAD_TYPE, RDB_BAD_ATTRIBUTE}, 4))
 		transcript_bytes(t, "key", item->key);
 	if (event == RDB_KEY) {
 		transcript_word(t, "type", item->type);

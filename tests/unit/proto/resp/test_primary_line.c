@@ -47,7 +47,7 @@ expect_row(const struct row *row)
 	enum primary_line line = read_exactly(row->bytes, size, &v, id);
 	ck_assert_msg(line == row->line, "%s is %d", row->bytes, (int)line);
 	ck_assert_uint_eq(v.size, size);
-	if (line == PRIMARY_FULLRESYNC || line == PRIMARY_LENGTH)
+	if (line == PRIMARY_FULLRESYNC || line == PRIMARY_RECALL || line == PRIMARY_LENGTH)
 		ck_assert_int_eq(v.number, row->number);
 	ck_assert_str_eq(id, row->id != NULL ? row->id : "");
 }
@@ -92,6 +92,7 @@ START_TEST(a_stock_primary_answers_psync)
 		{"+FULLRESYNC " ID " 0\r\n", PRIMARY_FULLRESYNC, 0, ID},
 		{"+FULLRESYNC " ID " 9223372036854775807\r\n", PRIMARY_FULLRESYNC, INT64_MAX, ID},
 		{"+CONTINUE " ID "\r\n", PRIMARY_CONTINUE, 0, ID},
+		{"+RECALL " ID " 17\r\n", PRIMARY_RECALL, 17, ID},
 		{"+CONTINUE\r\n", PRIMARY_CONTINUE, 0, NULL}, /* to replicas without psync2 */
 		{"-NOMASTERLINK Can't SYNC while not connected with my master\r\n", PRIMARY_ERROR,
 		 0, NULL},
@@ -135,6 +136,7 @@ START_TEST(what_no_primary_sends_is_refused)
 	static const struct row rows[] = {
 		{"HTTP/1.1 400 Bad Request\r\n", PRIMARY_BAD_LINE, 0, NULL},
 		{":1\r\n", PRIMARY_BAD_LINE, 0, NULL},
+		{"+RECALL " ID " -1\r\n", PRIMARY_BAD_HISTORY, 0, NULL},
 		{"+FULLRESYNC \r\n", PRIMARY_BAD_HISTORY, 0, NULL},
 		{"+FULLRESYNC " ID "\r\n", PRIMARY_BAD_HISTORY, 0, NULL},
 		{"+FULLRESYNC " ID " \r\n", PRIMARY_BAD_HISTORY, 0, NULL},

@@ -42,7 +42,7 @@ add(const char *words)
 static enum replay_status
 apply(size_t piece)
 {
-	struct reader r = {.server = fixture->group.members[0],
+	struct reader r = {.server = fixture->group.servers[0],
 			   .source = REPLAY_MIGRATION,
 			   .in.at = (uint8_t *)text};
 	enum replay_status status;
@@ -121,17 +121,17 @@ START_TEST(a_slot_that_stays_busy_needs_the_barrier)
 	enum replay_status status;
 	unsigned tries = 0;
 	begin(2);
-	ck_assert(server_lock(fixture->group.members[1], key_slot((const uint8_t *)"a", 1)));
+	ck_assert(server_lock(fixture->group.servers[1], key_slot((const uint8_t *)"a", 1)));
 	do {
 		add("SET {a}x 1");
-		fixture->group.members[0]->now_us += 10000;
+		fixture->group.servers[0]->now_us += 10000;
 	} while ((status = apply(sizeof(text))) == REPLAY_BUSY && ++tries < 100);
 	ck_assert(status == REPLAY_BARRIER && tries > 0);
-	server_unlock(fixture->group.members[1]);
-	server_begin_barrier(fixture->group.members[0]);
+	server_unlock(fixture->group.servers[1]);
+	server_begin_barrier(fixture->group.servers[0]);
 	add("SET {a}x 1");
 	ck_assert_int_eq(apply(sizeof(text)), REPLAY_STARVED);
-	server_end_barrier(fixture->group.members[0]);
+	server_end_barrier(fixture->group.servers[0]);
 	ck_assert_str_eq(say(fixture, "GET {a}x"), "$1\r\n1\r\n");
 	server_fixture_close(fixture);
 }

@@ -37,7 +37,7 @@ load(struct server_fixture *d, struct span file, struct rdb_keys *keys, size_t p
 {
 	enum rdb_keys_refusal refusal = RDB_KEYS_TAKEN;
 	bool only_reads = keys->only_reads;
-	rdb_keys_init(keys, d->group.members[0], &d->allocator, file.len);
+	rdb_keys_init(keys, d->group.servers[0], &d->allocator, file.len);
 	keys->only_reads = only_reads;
 	keys->dead_ms = d->unix_ms = LOADED_MS;
 	while (refusal == RDB_KEYS_TAKEN && !keys->done && file.len > 0) {

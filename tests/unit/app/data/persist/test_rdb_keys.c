@@ -133,7 +133,7 @@ START_TEST(fields_have_the_times_of_a_file)
 	}
 	struct server_fixture *d = server_fixture_open(1);
 	struct span in = file;
-	rdb_keys_init(&keys, d->group.members[0], &d->allocator, file.len);
+	rdb_keys_init(&keys, d->group.servers[0], &d->allocator, file.len);
 	ck_assert_int_eq(rdb_keys_read(&keys, &in), RDB_KEYS_TAKEN);
 	ck_assert(keys.done && keys.count == 2);
 	rdb_keys_free(&keys);
@@ -173,7 +173,7 @@ START_TEST(long_keys_keep_their_names_beside_long_values)
 	}
 	*at++ = 0xff;
 	struct server_fixture *d = server_fixture_open(1);
-	struct keyspace *keyspace = d->group.members[0]->keys;
+	struct keyspace *keyspace = d->group.servers[0]->keys;
 	ck_assert_int_eq(load(d, (struct span){file, (size_t)(at - file)}, &keys, 97),
 			 RDB_KEYS_TAKEN);
 	for (int letter = 'a'; letter <= 'd'; letter++) {
@@ -212,7 +212,7 @@ START_TEST(a_primary_keeps_the_names_of_expired_keys)
 			      "\xfd\x01\0\0\0\0\x01s\x01v\xfd\x01\0\0\0\x01\x01l\x01\x01v"
 			      "\0\x01k\x01v\xff");
 	struct server_fixture *d = server_fixture_open(1);
-	struct server *server = d->group.members[0];
+	struct server *server = d->group.servers[0];
 	rdb_keys_init(&keys, server, &d->allocator, in.len);
 	keys.dead_ms = LOADED_MS;
 	keys.feeds_expired = true;
@@ -277,11 +277,11 @@ START_TEST(the_estimate_of_memory_is_close_to_what_a_load_takes)
 	for (unsigned i = 0; i < 5 * 5 * 4 - 5; i++) { /* the last five would not fit in the file */
 		struct span file = file_with(types[i % 5], counts[i / 25], formats[i / 5 % 5]);
 		struct server_fixture *d = server_fixture_open(1);
-		size_t before = keyspace_used(d->group.members[0]->keys);
+		size_t before = keyspace_used(d->group.servers[0]->keys);
 		ck_assert_int_eq(load(d, file, &reads, 3000), RDB_KEYS_TAKEN);
-		ck_assert_uint_eq(keyspace_used(d->group.members[0]->keys), before);
+		ck_assert_uint_eq(keyspace_used(d->group.servers[0]->keys), before);
 		ck_assert_int_eq(load(d, file, &loads, file.len), RDB_KEYS_TAKEN);
-		size_t used = keyspace_used(d->group.members[0]->keys) - before;
+		size_t used = keyspace_used(d->group.servers[0]->keys) - before;
 		double ratio = (double)reads.estimate.bytes / (double)used;
 		ck_assert_msg(ratio > 0.88 && ratio < 1.12, "case %u: %.2f of %zu bytes", i, ratio,
 			      used);

@@ -92,7 +92,7 @@ restore(struct server_fixture *d, const char *key, struct span payload)
 static uint8_t
 write_and_restore(struct server_fixture *d, const char *key, enum rdb_version version)
 {
-	struct server *server = d->group.members[0];
+	struct server *server = d->group.servers[0];
 	const struct entry *e = find_key(server, (struct span){(const uint8_t *)key, strlen(key)});
 	struct blob *whole = rdb_value_dump(server->data, e, &server->rules, version);
 	struct rdb_value_out out = rdb_value_out(e, &server->rules, version);
@@ -160,7 +160,7 @@ START_TEST(extended_streams_are_counted)
 	struct server_fixture *d = open_with("redis-8.8.0", FILE_MAX);
 	for (size_t i = 0; i < sizeof(steps) / sizeof(steps[0]); i++) {
 		ck_assert_int_ne(say(d, steps[i].command)[0], '-');
-		ck_assert_msg(keyspace_sums(d->group.members[0]->keys).extended_streams ==
+		ck_assert_msg(keyspace_sums(d->group.servers[0]->keys).extended_streams ==
 				      steps[i].count,
 			      "%s", steps[i].command);
 	}
@@ -197,7 +197,11 @@ START_TEST(unsupported_data_is_refused_by_name)
 	check_refusal(SPAN("VALKEY081\x17\x01k"), RDB_KEYS_OTHER_TYPE,
 		      "RDB version 81, type 23 (path hash), key \"k\" in database 0");
 	check_refusal(SPAN("REDIS0080"), RDB_KEYS_BAD, "RDB version 80");
-	check_refusal(SPAN("REDIS0014\xf3"), RDB_KEYS_BAD, "RDB version 14, opcode 243");
+	check_refusal(SPAN("REDIS0014\xf0"), RDB_KEYS_BAD, "RDB version 14, opcode 240");
+	check_refusal(SPAN("REDIS0014\xf3\1META\5\1x\0\0\1k\1v"), RDB_KEYS_OTHER_TYPE,
+		      "RDB version 14, opcode 243 (metadata of a module), key \"k\" in database 0");
+	check_refusal(SPAN("REDIS0017\0\1j\1v\xf1\0\1k\1v"), RDB_KEYS_OTHER_TYPE,
+		      "RDB version 17, opcode 241 (BLESS NO-EVICT), key \"k\" in database 0");
 	check_refusal(SPAN("VALKEY080\x18\x01k"), RDB_KEYS_BAD,
 		      "RDB version 80, type 24 (unknown), key \"k\" in database 0");
 	check_refusal(SPAN("REDIS0014\xfe\x10"), RDB_KEYS_OTHER_DATABASE, "");
@@ -278,7 +282,7 @@ START_TEST(slot_imports_of_valkey_are_reported)
 	struct server_fixture *d = server_fixture_open(1);
 	struct span in = SPAN("VALKEY080\xf3\x03job\x03\x05\x07\x09\x7f\xff\x02\x01");
 	char text[128] = "";
-	rdb_keys_init(&keys, d->group.members[0], &d->allocator, UINT64_MAX);
+	rdb_keys_init(&keys, d->group.servers[0], &d->allocator, UINT64_MAX);
 	keys.slot_import = note_import;
 	keys.owner = text;
 	ck_assert_int_eq(rdb_keys_read(&keys, &in), RDB_KEYS_BAD_VALUE); /* the range 2-1 */

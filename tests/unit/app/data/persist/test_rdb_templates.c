@@ -63,11 +63,11 @@ START_TEST(the_estimate_of_memory_has_the_names_of_each_hash)
 	memcpy(bytes, head.at, head.len);
 	memcpy(bytes + head.len + NAME_LEN, tail.at, tail.len);
 	struct server_fixture *d = server_fixture_open(1);
-	size_t before = keyspace_used(d->group.members[0]->keys);
+	size_t before = keyspace_used(d->group.servers[0]->keys);
 	ck_assert_int_eq(load(d, file, &reads, 7), RDB_KEYS_TAKEN);
 	ck_assert_int_eq(load(d, file, &keys, 7), RDB_KEYS_TAKEN);
 	ck_assert_uint_ge(reads.estimate.bytes, (size_t)HASHES * NAME_LEN);
-	ck_assert_uint_le(reads.estimate.bytes, keyspace_used(d->group.members[0]->keys) - before);
+	ck_assert_uint_le(reads.estimate.bytes, keyspace_used(d->group.servers[0]->keys) - before);
 	server_fixture_close(d);
 }
 END_TEST
@@ -169,7 +169,7 @@ START_TEST(a_changed_byte_or_a_failed_allocation_leaks_nothing)
 	for (unsigned n = 1; memory.refuse_in == 0; n++) {
 		struct span in = every_form;
 		memory.refuse_in = n;
-		rdb_keys_init(&keys, d->group.members[0], &memory.table, in.len);
+		rdb_keys_init(&keys, d->group.servers[0], &memory.table, in.len);
 		ck_assert(rdb_keys_read(&keys, &in) == RDB_KEYS_NO_MEMORY || keys.done);
 		rdb_keys_free(&keys);
 	}

@@ -22,9 +22,9 @@ static void
 begin(void)
 {
 	fixture = server_fixture_open(1);
-	keys = server_keys(fixture->group.members[0]);
+	keys = server_keys(fixture->group.servers[0]);
 	memset(&moving, 0, sizeof(moving));
-	moving.group = server_group(fixture->group.members[0]);
+	moving.group = server_group(fixture->group.servers[0]);
 }
 
 static void
@@ -49,6 +49,20 @@ START_TEST(an_import_hides_its_keys_until_it_has_completed)
 	ck_assert_str_eq(say(fixture, "DBSIZE"), ":3\r\n");
 	ck_assert_ptr_null(moving_task_of(&moving, SLOT_A));
 	end();
+}
+END_TEST
+
+/* A recent import is claimed without a question, although its slots may have gone back since. */
+START_TEST(only_a_task_from_a_stream_is_recent)
+{
+	for (unsigned origin = 0; origin < 3; origin++) {
+		begin();
+		stops_set(moving.group, STOP_LOADING_FILE, origin == 1);
+		moving.group->mode = origin == 2 ? ROLE_REPLICA | SLOT_MODE_LOADING : ROLE_REPLICA;
+		moving_take_text(&moving, TASK("import:connecting"));
+		ck_assert(moving_task_of(&moving, SLOT_A)->is_recent == (origin == 0));
+		end();
+	}
 }
 END_TEST
 
@@ -77,7 +91,7 @@ END_TEST
 START_TEST(hidden_keys_expire_when_they_are_shown)
 {
 	begin();
-	uint64_t later_ms = server_unix_ms(fixture->group.members[0]) + 2000;
+	uint64_t later_ms = server_unix_ms(fixture->group.servers[0]) + 2000;
 	moving_take_range(&moving, SPAN(NAME), SLOT_A, SLOT_A);
 	say(fixture, "SET a 1 EX 1");
 	ck_assert_int_eq(keyspace_expire_some(keys, 100, later_ms), STEP_DONE);
@@ -95,7 +109,7 @@ START_TEST(spared_keys_are_listed_but_neither_expired_nor_evicted)
 	static const char *const policies[] = {"CONFIG SET maxmemory-policy allkeys-random",
 					       "CONFIG SET maxmemory-policy allkeys-lru"};
 	begin();
-	uint64_t later_ms = server_unix_ms(fixture->group.members[0]) + 2000;
+	uint64_t later_ms = server_unix_ms(fixture->group.servers[0]) + 2000;
 	say(fixture, "SET a 1 EX 1");
 	keyspace_spare_slot(keys, SLOT_A);
 	ck_assert_str_eq(say(fixture, "KEYS *"), "*1\r\n$1\r\na\r\n");
@@ -182,6 +196,7 @@ int
 main(void)
 {
 	return RUN_CASES("moving_slots", an_import_hides_its_keys_until_it_has_completed,
+			 only_a_task_from_a_stream_is_recent,
 			 slots_stay_hidden_in_new_and_in_flushed_databases,
 			 hidden_keys_expire_when_they_are_shown,
 			 spared_keys_are_listed_but_neither_expired_nor_evicted,

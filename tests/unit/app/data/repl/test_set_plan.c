@@ -35,10 +35,10 @@ three_new_nodes(void)
 }
 
 static void
-make_member(struct set_report *report, enum set_state state, char history, uint64_t term)
+make_member(struct set_report *report, enum set_state state, char set_id, uint64_t term)
 {
 	report->state = state;
-	report->history = id_of(history);
+	report->set_id = id_of(set_id);
 	report->term = term;
 }
 
@@ -74,6 +74,8 @@ START_TEST(init_needs_three_new_nodes_that_agree)
 	EXPECT(set_plan_new, SET_WAIT_OWN_ID, 2);
 	survey.listed[0].answer = survey.listed[2].answer = ANSWER_MISSING;
 	EXPECT(set_plan_new, SET_WAIT_OWN_ADDRESS, 0);
+	survey.listed[1].answer = ANSWER_REFUSED;
+	EXPECT(set_plan_new, SET_WAIT_LOGIN, 1);
 }
 END_TEST
 
@@ -98,16 +100,16 @@ START_TEST(an_empty_node_joins_the_latest_primary_that_lists_it)
 }
 END_TEST
 
-START_TEST(no_node_links_two_histories)
+START_TEST(no_node_links_two_set_ids)
 {
 	three_new_nodes();
 	make_member(second, SET_PRIMARY, 'h', 1);
 	make_member(third, SET_CATCHING_UP, 'i', 1);
-	EXPECT(set_plan_new, SET_WAIT_ONE_HISTORY, 2);
+	EXPECT(set_plan_new, SET_WAIT_ONE_SET_ID, 2);
 	survey.listed[2].answer = ANSWER_MISSING;
-	own->history = id_of('i'); /* it has met the third node */
-	EXPECT(set_plan_new, SET_WAIT_ONE_HISTORY, 1);
-	EXPECT(set_plan_forgotten, SET_WAIT_ONE_HISTORY, 1);
+	own->set_id = id_of('i'); /* it has met the third node */
+	EXPECT(set_plan_new, SET_WAIT_ONE_SET_ID, 1);
+	EXPECT(set_plan_forgotten, SET_WAIT_ONE_SET_ID, 1);
 }
 END_TEST
 
@@ -119,7 +121,7 @@ START_TEST(a_forgotten_member_returns_unless_it_would_undo_a_takeover)
 	survey.listed[1].answer = ANSWER_MISSING;
 	EXPECT(set_plan_forgotten, SET_WAIT_JOIN, 2);
 	third->term = 2;
-	EXPECT(set_plan_forgotten, SET_WAIT_ONE_HISTORY, 2);
+	EXPECT(set_plan_forgotten, SET_WAIT_ONE_SET_ID, 2);
 	third->state = SET_WAITING;
 	EXPECT(set_plan_forgotten, SET_WAIT_JOIN, 2);
 	give_line(third, "shop d:1 b:1 c:1");
@@ -134,6 +136,6 @@ main(void)
 {
 	return RUN_CASES("set_plan", init_needs_three_new_nodes_that_agree,
 			 an_empty_node_joins_the_latest_primary_that_lists_it,
-			 no_node_links_two_histories,
+			 no_node_links_two_set_ids,
 			 a_forgotten_member_returns_unless_it_would_undo_a_takeover);
 }

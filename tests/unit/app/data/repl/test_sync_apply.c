@@ -251,7 +251,7 @@ begin(unsigned members)
 	repl.lcores = members;
 	lcore = (struct repl_lcore){.node = &repl,
 				    .self = 1,
-				    .server = fixture->group.members[0],
+				    .server = fixture->group.servers[0],
 				    .allocator = &allocators[0]};
 	lcore.primary_link = calloc(1, sizeof(*lcore.primary_link));
 	ck_assert_ptr_nonnull(lcore.primary_link);
@@ -280,7 +280,7 @@ static struct repl_lcore
 other_lcore(unsigned member)
 {
 	return (struct repl_lcore){
-		.node = &repl, .self = member + 1, .server = fixture->group.members[member]};
+		.node = &repl, .self = member + 1, .server = fixture->group.servers[member]};
 }
 
 /* Does one turn, as sync_turn() or sync_act() would. */
@@ -314,7 +314,7 @@ complete_batch(void)
 	while (batch_is_open(b)) {
 		ck_assert_uint_eq(stream_end(&repl.stream), offset);
 		parse();
-		batch_run_share(b, fixture->group.members[prng_below(&helpers, repl.lcores)]);
+		batch_run_share(b, fixture->group.servers[prng_below(&helpers, repl.lcores)]);
 		apply();
 	}
 }
@@ -418,7 +418,7 @@ START_TEST(a_key_of_a_batch_is_locked_or_written)
 {
 	char name[16], words[32];
 	begin(3);
-	struct server *reader = fixture->group.members[0];
+	struct server *reader = fixture->group.servers[0];
 	write_sets(NULL);
 	apply();
 	ck_assert_uint_eq(wakes[1] + wakes[2], 2);
@@ -426,7 +426,7 @@ START_TEST(a_key_of_a_batch_is_locked_or_written)
 	do {
 		ck_assert(!server_lock(reader, LOCK_ANY_KEY));
 		ck_assert(batch_run_share(&lcore.primary_link->batch,
-					  fixture->group.members[1 + shares++ % 2]));
+					  fixture->group.servers[1 + shares++ % 2]));
 		ck_assert_uint_eq(stream_end(&repl.stream), 0);
 		readable = 0;
 		for (unsigned i = 0; i < WRITES; i++) {
@@ -474,7 +474,7 @@ START_TEST(the_actor_of_a_barrier_ends_a_batch)
 	struct repl_lcore actor = other_lcore(2);
 	write_sets(NULL);
 	apply();
-	ck_assert(batch_run_share(&lcore.primary_link->batch, fixture->group.members[1]));
+	ck_assert(batch_run_share(&lcore.primary_link->batch, fixture->group.servers[1]));
 	ck_assert_int_eq(sync_finish_batch(&actor), SYNC_END_NONE);
 	ck_assert_uint_eq(stream_end(&repl.stream), story.len);
 	ck_assert_str_eq(say(fixture, "DBSIZE"), ":60\r\n");
@@ -506,10 +506,10 @@ START_TEST(a_batch_ends_before_the_command_or_transaction_of_a_busy_slot)
 	for (unsigned i = 0; i < sizeof(forms) / sizeof(forms[0]); i++) {
 		begin(2);
 		size_t middle = write_sets(forms[i]);
-		hold_slot(fixture->group.members[1], "b");
+		hold_slot(fixture->group.servers[1], "b");
 		apply();
 		ck_assert(batch_is_open(&lcore.primary_link->batch) && !is_locked("a"));
-		server_unlock(fixture->group.members[1]);
+		server_unlock(fixture->group.servers[1]);
 		complete_batch();
 		ck_assert_uint_eq(stream_end(&repl.stream), middle);
 		apply();
@@ -532,7 +532,7 @@ START_TEST(no_key_is_readable_before_listeners_have_been_told)
 		write_sets(forms[i][1]);
 		apply();
 		ck_assert_uint_eq(batch_shares_left(b), 1);
-		ck_assert(batch_run_share(b, fixture->group.members[1]));
+		ck_assert(batch_run_share(b, fixture->group.servers[1]));
 		ck_assert(!is_locked("b") && is_locked("k0") && is_locked("k59"));
 		ck_assert_uint_gt(batch_shares_left(b), 1);
 		complete_batch();
@@ -553,7 +553,7 @@ START_TEST(a_share_is_handed_over_after_each_slow_command_outside_a_transaction)
 {
 	begin(2);
 	struct batch *b = &lcore.primary_link->batch;
-	struct server *other = fixture->group.members[1];
+	struct server *other = fixture->group.servers[1];
 	other->hooks.process.ticks = slow_ticks;
 	other->hooks.process.ticks_per_us = 1;
 	write_commands("RPUSH {a}1 x;COPY {a}1 {a}2;MULTI;COPY {a}2 {a}3;COPY {a}3 {a}4;EXEC", 0);
@@ -579,7 +579,7 @@ START_TEST(a_share_is_handed_over_after_each_transaction_with_a_slow_command)
 	const unsigned transactions = 8;
 	begin(2);
 	struct batch *b = &lcore.primary_link->batch;
-	struct server *other = fixture->group.members[1];
+	struct server *other = fixture->group.servers[1];
 	other->hooks.process.ticks = slow_ticks;
 	other->hooks.process.ticks_per_us = 1;
 	for (unsigned i = 0; i < transactions; i++)
@@ -732,9 +732,9 @@ START_TEST(a_failure_in_a_batch_is_forgiven_or_ends_the_stream_before_it)
 		ck_assert_uint_eq(stream_end(&repl.stream), fatal ? middle : story.len);
 		ck_assert_uint_eq(server_counters(lcore.server)->unexpected_errors, 1);
 		ck_assert_str_eq(lcore.primary_link->applier.error,
-				 fatal ? "ERR syntax error"
+				 fatal ? "ERR syntax error (key \"k0\" in database 0)"
 				       : "WRONGTYPE Operation against a key holding the wrong kind "
-					 "of value");
+					 "of value (key \"k0\" in database 0)");
 		end();
 	}
 }
@@ -813,7 +813,7 @@ END_TEST
 START_TEST(stream_waits_at_a_busy_slot_and_then_takes_the_barrier)
 {
 	begin(2);
-	struct server *reader = fixture->group.members[1];
+	struct server *reader = fixture->group.servers[1];
 	write_words("RPUSH a 1");
 	size_t first = story.len;
 	write_words("RPUSH b 1");
@@ -838,7 +838,7 @@ END_TEST
 START_TEST(transaction_does_not_begin_while_one_of_its_slots_is_busy)
 {
 	begin(2);
-	struct server *reader = fixture->group.members[1];
+	struct server *reader = fixture->group.servers[1];
 	write_words("MULTI");
 	write_words("RPUSH a 1");
 	write_words("RENAME a b");

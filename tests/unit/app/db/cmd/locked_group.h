@@ -70,7 +70,7 @@ static inline bool
 locked_run(struct locked_group *g, unsigned member, const struct span *argv, uint32_t argc)
 {
 	static const struct resp_sink sink = {locked_no_room, NULL};
-	struct server *server = g->group.members[member];
+	struct server *server = g->group.servers[member];
 	struct resp_writer w = {.at = g->reply, .end = g->reply + LOCKED_REPLY_MAX, .sink = &sink};
 	struct call call = {.session = &g->sessions[member], .argv = argv, .argc = argc};
 	call_identify(server, &call);
@@ -115,7 +115,7 @@ locked_open(struct locked_group *g)
 			.unix_ms = 1700000000000,
 			.version = "test",
 			.group = &g->group,
-			.member = i,
+			.number = i,
 		});
 		ASSERT(server != NULL);
 		server->feed.on = true;
@@ -130,10 +130,10 @@ static inline void
 locked_close(struct locked_group *g)
 {
 	for (unsigned i = 0; i < LOCKED_MEMBERS; i++)
-		session_close(g->group.members[i], &g->sessions[i]);
-	keyspace_set_exclusive(g->group.members[0]->keys, true);
-	keyspace_check(g->group.members[0]->keys);
+		session_close(g->group.servers[i], &g->sessions[i]);
+	keyspace_set_exclusive(g->group.servers[0]->keys, true);
+	keyspace_check(g->group.servers[0]->keys);
 	for (unsigned i = 0; i < LOCKED_MEMBERS; i++)
-		server_destroy(g->group.members[i]);
+		server_destroy(g->group.servers[i]);
 	ASSERT(g->allocator.used == 0);
 }

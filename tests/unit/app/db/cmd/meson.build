@@ -19,8 +19,10 @@ test('unit/locked_keys',
   executable('test_locked_keys', 'test_locked_keys.c', dependencies: [checked_cmd_dep, check], c_args: march),
   suite: 'unit', protocol: 'exitcode', timeout: 120)
 
-# The limits leave room for a sanitizer on a busy machine.
-test('unit/growth',
-  executable('test_growth', 'test_growth.c',
-    override_options: quick, dependencies: [cmd_dep, check], c_args: march),
-  suite: 'unit', protocol: 'exitcode', timeout: 300, env: ['CK_TIMEOUT_MULTIPLIER=2'])
+# It measures work, and would take 100 s under a sanitizer. CI runs this suite without one.
+if get_option('b_sanitize') == 'none'
+  test('sim/growth',
+    executable('test_growth', 'test_growth.c',
+      override_options: quick, dependencies: [cmd_dep, check], c_args: march),
+    suite: 'sim', protocol: 'exitcode', timeout: 300, env: ['CK_TIMEOUT_MULTIPLIER=2'])
+endif

@@ -77,10 +77,10 @@ server_fixture_open_with(unsigned members, struct allocator *allocators)
 					   .now_us = d->now_us,
 					   .version = "test",
 					   .group = &d->group,
-					   .member = i};
+					   .number = i};
 		ck_assert_ptr_nonnull(server_create(&o));
 	}
-	session_open(d->group.members[0], &d->session, "127.0.0.1:1", "127.0.0.1:2", 1000);
+	session_open(d->group.servers[0], &d->session, "127.0.0.1:1", "127.0.0.1:2", 1000);
 	return d;
 }
 
@@ -93,11 +93,11 @@ server_fixture_open(unsigned members)
 static inline void
 server_fixture_close(struct server_fixture *d)
 {
-	session_close(d->group.members[0], &d->session);
-	keyspace_set_exclusive(d->group.members[0]->keys, true);
-	keyspace_check(d->group.members[0]->keys);
+	session_close(d->group.servers[0], &d->session);
+	keyspace_set_exclusive(d->group.servers[0]->keys, true);
+	keyspace_check(d->group.servers[0]->keys);
 	for (unsigned i = 0; i < d->group.count; i++)
-		server_destroy(d->group.members[i]);
+		server_destroy(d->group.servers[i]);
 	config_free(&d->config);
 	ck_assert_uint_eq(d->allocator.used, 0);
 	free(d);
@@ -114,9 +114,9 @@ say_words(struct server_fixture *d, const struct span *argv, uint32_t argc)
 	d->reply_len = 0;
 	d->now_us++;
 	for (unsigned i = 0; i < d->group.count; i++)
-		server_set_time(d->group.members[i], d->unix_ms, d->now_us);
-	call_identify(d->group.members[0], &call);
-	dispatch(d->group.members[0], &call, &out.w);
+		server_set_time(d->group.servers[i], d->unix_ms, d->now_us);
+	call_identify(d->group.servers[0], &call);
+	dispatch(d->group.servers[0], &call, &out.w);
 	server_fixture_room(&out.w, 0);
 	d->reply[d->reply_len] = '\0';
 	return d->reply;

@@ -58,7 +58,7 @@ session_fixture_open(struct session_fixture *t, struct server_group *group, unsi
 		.hash_secret = "a secret of 16.",
 		.version = "test",
 		.group = group,
-		.member = member,
+		.number = member,
 	};
 	memset(t, 0, sizeof(*t));
 	limited_init(&t->memory);

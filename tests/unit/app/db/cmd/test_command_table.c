@@ -179,6 +179,10 @@ START_TEST(rows_are_those_of_redis_server)
 	while (fgets(line, sizeof(line), f) != NULL) {
 		find_recorded(GOLDEN_CURRENT_COMMANDS, line, line); /* which overrules Redis 7.0 */
 		line[strcspn(line, "\n")] = '\0';
+		if (strncmp(line, "move :3 ", 8) == 0) { /* Valkey 9.2 has -3, for REPLACE */
+			memmove(line + 7, line + 6, strlen(line + 6) + 1);
+			line[6] = '-';
+		}
 		snprintf(request, sizeof(request), "COMMAND INFO %.*s", (int)strcspn(line, " "),
 			 line);
 		flatten(session_fixture_line(&t, request), ours);

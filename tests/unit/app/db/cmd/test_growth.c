@@ -32,8 +32,8 @@ static const char *__attribute__((format(printf, 1, 2))) sayf(const char *format
 	va_end(args);
 	for (char *end, *word = strtok_r(line, " ", &end); word; word = strtok_r(NULL, " ", &end))
 		argv[call.argc++] = span_of(word);
-	call_identify(d->group.members[0], &call);
-	dispatch(d->group.members[0], &call, &w);
+	call_identify(d->group.servers[0], &call);
+	dispatch(d->group.servers[0], &call, &w);
 	*w.at = '\0';
 	return reply;
 }
@@ -119,7 +119,7 @@ START_TEST(included_users_are_rewritten_and_read_again)
 	const unsigned count = 150000;
 	struct config config;
 	d = server_fixture_open(1);
-	const struct acl_catalog *catalog = &d->group.members[0]->commands.catalog;
+	const struct acl_catalog *catalog = &d->group.servers[0]->commands.catalog;
 	struct acl_users users = {.allocator = &d->allocator};
 	ck_assert(config_init(&config));
 	config.main_file = 1;
@@ -150,7 +150,7 @@ START_TEST(a_change_of_one_user_or_client_visits_no_other_client)
 	const unsigned count = 100000;
 	struct session *others = calloc(count, sizeof(*others));
 	d = server_fixture_open(2);
-	struct server *home = d->group.members[1];
+	struct server *home = d->group.servers[1];
 	for (unsigned i = 0; i < count; i++)
 		session_open(home, &others[i], "o", "l", 1000);
 	SAYS("+OK", "ACL SETUSER app on");

@@ -45,8 +45,8 @@ START_TEST(slow_log_keeps_32_words_and_counts_the_rest)
 	struct span argv[33] = {SPAN("DEL")};
 	for (unsigned i = 1; i < 33; i++)
 		argv[i] = i == 31 ? SPAN("last") : SPAN("x");
-	d->group.members[0]->hooks.process.ticks = next_tick;
-	d->group.members[0]->hooks.process.ticks_per_us = 1;
+	d->group.servers[0]->hooks.process.ticks = next_tick;
+	d->group.servers[0]->hooks.process.ticks_per_us = 1;
 	say(d, "CONFIG SET slowlog-log-slower-than 0");
 	say_words(d, argv, 32);
 	ck_assert_ptr_nonnull(strstr(say(d, "SLOWLOG GET 1"), "\r\n*32\r\n$3\r\nDEL\r\n"));
@@ -121,8 +121,8 @@ START_TEST(repeated_draws_end_with_their_room_or_are_refused)
 	struct span argv[] = {SPAN("SRANDMEMBER"), SPAN("s"), span_of(count)};
 	struct call call = {.session = &d->session, .argv = argv, .argc = 3};
 	struct resp_writer w = {.at = room, .end = room + sizeof(room), .sink = &sink};
-	call_identify(d->group.members[0], &call);
-	call_execute(d->group.members[0], &call, &w);
+	call_identify(d->group.servers[0], &call);
+	call_execute(d->group.servers[0], &call, &w);
 	ck_assert(w.failed);
 	ck_assert_mem_eq(room, "*178956970\r\n$1\r\nm\r\n", 19);
 	ck_assert_str_eq(sayf(d, "SRANDMEMBER s -%u", most + 1), "-ERR value is out of range\r\n");
@@ -254,7 +254,7 @@ fed_commands(struct server *server)
 START_TEST(spop_feeds_1024_members_in_a_command_and_more_in_a_transaction)
 {
 	struct server_fixture *d = server_fixture_open(1);
-	struct server *server = d->group.members[0];
+	struct server *server = d->group.servers[0];
 	for (unsigned i = 0; i < 2050; i++)
 		sayf(d, "SADD s m%u", i);
 	server->feed.on = true;
@@ -278,7 +278,7 @@ START_TEST(approximate_trimming_takes_100_nodes_and_at_most_a_million_entries)
 		struct resp_writer w = {.sink = &call_nowhere};
 		struct stream_options options;
 		expect_begin(sayf(d, "CONFIG SET stream-node-max-entries %u", entries[i]), "+OK");
-		ck_assert(take_stream_options(d->group.members[0], &call, false, &options, &w));
+		ck_assert(take_stream_options(d->group.servers[0], &call, false, &options, &w));
 		ck_assert_uint_eq(options.trim.limit, limits[i]);
 	}
 	server_fixture_close(d);
@@ -346,7 +346,7 @@ open_with_expired_keys(unsigned members, bool kept)
 	for (unsigned i = 0; i < 5000; i++)
 		sayf(d, "SET key%u v PX 10", i);
 	for (unsigned i = 0; i < members; i++)
-		keyspace_keep_expired(d->group.members[i]->keys, kept);
+		keyspace_keep_expired(d->group.servers[i]->keys, kept);
 	d->unix_ms += 11;
 	return d;
 }

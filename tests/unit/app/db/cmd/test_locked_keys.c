@@ -89,8 +89,8 @@ run(struct words words, enum type type, enum way way)
 	if (way == IN_TRANSACTION)
 		locked_say(&g, 0, "EXEC");
 	running = NULL;
-	session_close(g.group.members[0], &g.sessions[0]);
-	session_open(g.group.members[0], &g.sessions[0], "127.0.0.1:1", "127.0.0.1:2", 0);
+	session_close(g.group.servers[0], &g.sessions[0]);
+	session_open(g.group.servers[0], &g.sessions[0], "127.0.0.1:1", "127.0.0.1:2", 0);
 	return fine;
 }
 
@@ -111,9 +111,9 @@ START_TEST(a_handler_without_its_lock_aborts_this_program)
 		setrlimit(RLIMIT_CORE, &(struct rlimit){0});
 		close(STDERR_FILENO);
 		locked_open(&g);
-		call_identify(g.group.members[0], &call);
+		call_identify(g.group.servers[0], &call);
 		call.locks = LOCKS_SLOT; /* only that of a */
-		dispatch_try(g.group.members[0], &call,
+		dispatch_try(g.group.servers[0], &call,
 			     &(struct resp_writer){.sink = &call_nowhere});
 		_exit(0);
 	}

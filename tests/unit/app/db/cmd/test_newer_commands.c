@@ -81,7 +81,7 @@ START_TEST(payloads_of_valkey_9_are_restored_and_told_to_replicas_as_older_ones)
 				       "\x01\x67\x01\x77\xff\xff\xff\xff\xff\xff\xff\xff\x50\x00"
 				       "\xe6\x0a\x2f\x75\xe1\xb4\x5a\x59");
 	struct server_fixture *d = server_fixture_open(1);
-	struct server *server = d->group.members[0];
+	struct server *server = d->group.servers[0];
 	struct span restore[4] = {SPAN("RESTORE"), SPAN("k"), SPAN("0"), string};
 	struct rdb_dump told;
 	server->feed.on = true;
@@ -152,7 +152,7 @@ END_TEST
 START_TEST(the_idempotent_id_of_a_trimmed_entry_is_not_fed)
 {
 	struct server_fixture *one = server_fixture_open(1);
-	struct server *server = one->group.members[0];
+	struct server *server = one->group.servers[0];
 	server->feed.on = true;
 	say(one, "XADD s MAXLEN 0 IDMP p a * f v");
 	ck_assert_uint_eq(server->feed.commands, 4); /* MULTI, XADD, XCFGSET and EXEC */

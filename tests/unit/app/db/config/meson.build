@@ -1,4 +1,4 @@
-foreach name : ['admission', 'config', 'config_rewrite', 'config_table', 'proc_title', 'replica_set']
+foreach name : ['admission', 'config', 'config_rewrite', 'config_steps', 'config_table', 'proc_title', 'replica_set']
   test('unit/' + name,
     executable('test_' + name, 'test_' + name + '.c',
       override_options: quick, dependencies: [cmd_dep, check],

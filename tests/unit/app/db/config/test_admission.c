@@ -7,20 +7,20 @@
 static void
 set(struct server_fixture *d, const char *name, const char *value)
 {
-	struct server *server = d->group.members[0];
+	struct server *server = d->group.servers[0];
 	char error[CONFIG_ERROR_MAX];
 	ck_assert_int_eq(config_set(&server->config, name, value, false, error), CONFIG_OK);
 	if (strcmp(name, "requirepass") == 0)
 		ck_assert(users_put(server, users_default_with(server, span_of(value)), NULL));
-	server_config_changed(server);
+	server_config_changed(server, config_steps(span_of(name)));
 }
 
 /* The client closes its connection and comes again. */
 static void
 come_again(struct server_fixture *d)
 {
-	session_close(d->group.members[0], &d->session);
-	session_open(d->group.members[0], &d->session, "10.0.0.3:1", "10.0.0.2:2", 1000);
+	session_close(d->group.servers[0], &d->session);
+	session_open(d->group.servers[0], &d->session, "10.0.0.3:1", "10.0.0.2:2", 1000);
 }
 
 static bool
@@ -67,7 +67,7 @@ START_TEST(every_lcore_is_protected_while_the_default_user_has_no_password)
 	for (size_t i = 0; i < sizeof(steps) / sizeof(steps[0]); i++) {
 		ck_assert_str_eq(say(d, steps[i].command), "+OK\r\n");
 		for (unsigned member = 0; member < d->group.count; member++)
-			ck_assert_msg(config_is_protected(&d->group.members[member]->config) ==
+			ck_assert_msg(config_is_protected(&d->group.servers[member]->config) ==
 					      steps[i].is_protected,
 				      "member %u after step %zu", member, i);
 	}
@@ -86,9 +86,9 @@ knows_secret(void *unused, struct span password)
 static bool
 log_in_as_node(struct server_fixture *d, const char *secret)
 {
-	d->group.members[0]->hooks.migration.knows_secret = knows_secret;
+	d->group.servers[0]->hooks.migration.knows_secret = knows_secret;
 	come_again(d);
-	return users_authenticate_node(d->group.members[0], &d->session, span_of(secret));
+	return users_authenticate_node(d->group.servers[0], &d->session, span_of(secret));
 }
 
 START_TEST(the_secret_gives_the_rights_that_the_directive_names)

@@ -153,6 +153,60 @@ START_TEST(every_changed_directive_survives_a_rewrite)
 }
 END_TEST
 
+/* The fields are compared, because CONFIG GET could lose the same part as the rewrite. */
+START_TEST(a_rewrite_keeps_each_value_that_a_directive_takes)
+{
+	static const char *const values[] = {"0",
+					     "1",
+					     "-1",
+					     "1024",
+					     "1gb",
+					     "1000m",
+					     "50%",
+					     "0777",
+					     "9223372036854775807",
+					     "yes",
+					     "",
+					     "AKEn",
+					     "Amn",
+					     "g$lshzxetdnKEm",
+					     "nosave now force safe",
+					     "60 0 1 4294967295",
+					     "50 99.9999",
+					     "a#b",
+					     "#",
+					     " a ",
+					     "\xc3\xa9'",
+					     "pubsub 1025 1gb 1024",
+					     "10.1.2.3/8 fd00::1/64",
+					     "db.example 1"};
+	char error[ERROR_SIZE], text[TEXT_MAX], value[CONFIG_VALUE_MAX], again[CONFIG_VALUE_MAX];
+	size_t taken = 0;
+	for (size_t i = 0; i < config_table_count * COUNT(values); i++) {
+		const struct directive *row = &config_table[i / COUNT(values)];
+		struct config config = parsed("");
+		if (config_set(&config, row->name, values[i % COUNT(values)], true, error) ==
+		    CONFIG_OK) {
+			struct config read = parsed(rewritten(&config, "", text));
+			config_show(&config, row, value);
+			config_show(&read, row, again);
+			bool is_text = row->kind >= KIND_TEXT && row->kind <= KIND_PRIMARY &&
+				       row->kind != KIND_WORD;
+			ck_assert_msg(strcmp(value, again) == 0 &&
+					      (is_text ||
+					       memcmp((char *)&config + row->offset,
+						      (char *)&read + row->offset, row->size) == 0),
+				      "%s '%s' is written as: %s", row->name,
+				      values[i % COUNT(values)], text);
+			config_free(&read);
+			taken++;
+		}
+		config_free(&config);
+	}
+	ck_assert_uint_gt(taken, 2 * config_table_count);
+}
+END_TEST
+
 START_TEST(a_buffer_that_is_too_small_is_not_exceeded)
 {
 	static const char old[] = "# mine\nport 1\nhz 5";
@@ -173,5 +227,6 @@ main(void)
 {
 	return RUN_CASES("config_rewrite", comments_and_order_stay_and_values_change_in_place,
 			 sizes_are_written_with_units, every_changed_directive_survives_a_rewrite,
+			 a_rewrite_keeps_each_value_that_a_directive_takes,
 			 a_buffer_that_is_too_small_is_not_exceeded);
 }

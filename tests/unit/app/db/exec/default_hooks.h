@@ -67,7 +67,7 @@ default_ask_control(void *owner, const struct call *call, struct resp_writer *w)
 }
 
 static inline const char *
-default_reconfigure(void *owner, const struct call *call, const struct config *changed)
+default_reconfigure(void *owner, const struct call *call, const struct config *changed, unsigned)
 {
 	(void)owner, (void)call, (void)changed;
 	return NULL;

@@ -3,7 +3,7 @@ foreach name : [
   'blocked_client', 'counted_memory',
   'databases', 'expiry', 'feed', 'feed_group', 'group', 'latency', 'locks', 'memory',
   'notify', 'own_times', 'pause', 'pubsub', 'redirect', 'refuse', 'replay_reader', 'server', 'session_wait',
-  'text', 'timing', 'transaction', 'turn']
+  'stops', 'text', 'timing', 'transaction', 'turn']
   test('unit/' + name,
     executable('test_' + name, 'test_' + name + '.c',
       override_options: quick, dependencies: [cmd_dep, check], c_args: march + golden_rdb + [golden_commands]),

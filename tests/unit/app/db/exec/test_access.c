@@ -109,7 +109,7 @@ try(const struct trial *t, const char *login, enum type secret)
 	fill(&g, "secret", secret);
 	fill(&g, "secret1", secret != NONE ? STRING : NONE);
 	uint64_t before = digest_key(0, SPAN("secret"));
-	prng_seed(&g.group.members[USER]->prng, 1);
+	prng_seed(&g.group.servers[USER]->prng, 1);
 	locked_say(&g, USER, "RESET");
 	ck_assert(locked_say(&g, USER, login));
 	if (t->way == IN_TRANSACTION)
@@ -155,13 +155,13 @@ check_form(const char *form, enum type first)
 	struct words words = words_of(span_of(form));
 	struct call call = {.argv = words.at,
 			    .argc = words.count,
-			    .command = command_lookup(g.group.members[USER], words.at[0])};
+			    .command = command_lookup(g.group.servers[USER], words.at[0])};
 	if (call.command == NULL || !command_has_keys(call.command))
 		return;
 	for (struct trial t = {.form = form, .type = first}; t.type < TYPES; t.type++) {
 		if (!try(&t, "AUTH default x", NONE).succeeded)
 			continue;
-		has_succeeded[call_row(g.group.members[USER], &call)] = true;
+		has_succeeded[call_row(g.group.servers[USER], &call)] = true;
 		for (t.at = 1; t.at < words.count; t.at++)
 			check_argument(t);
 		return;
@@ -177,7 +177,7 @@ check_guessed_forms(unsigned row)
 					     "K g 0", "K g 1-1", "K 1 1 1"};
 	char form[FORM_MAX];
 	for (size_t i = 0; i < COUNT_OF(shapes) && !has_succeeded[row]; i++) {
-		snprintf(form, sizeof(form), "%s %s", call_row_name(g.group.members[USER], row),
+		snprintf(form, sizeof(form), "%s %s", call_row_name(g.group.servers[USER], row),
 			 shapes[i]);
 		if (strchr(form, '|') != NULL)
 			*strchr(form, '|') = ' ';
@@ -218,8 +218,8 @@ START_TEST(no_command_reaches_a_key_that_its_user_may_not)
 		ck_assert(locked_say(&g, USER, "AUTH stranger x"));
 		locked_say(&g, USER, failing[i]);
 		ck_assert_msg(memcmp(g.reply, "-NOPERM", 7) == 0, "%s", failing[i]);
-		call_identify(g.group.members[USER], &call);
-		has_succeeded[call_row(g.group.members[USER], &call)] = true;
+		call_identify(g.group.servers[USER], &call);
+		has_succeeded[call_row(g.group.servers[USER], &call)] = true;
 	}
 	for (unsigned row = 0; row < redis_commands().row_count + redis_commands().subcommand_count;
 	     row++) {
@@ -227,7 +227,7 @@ START_TEST(no_command_reaches_a_key_that_its_user_may_not)
 			continue;
 		check_guessed_forms(row);
 		ck_assert_msg(has_succeeded[row], "%s has no form that succeeds",
-			      call_row_name(g.group.members[USER], row));
+			      call_row_name(g.group.servers[USER], row));
 	}
 	locked_close(&g);
 }
@@ -282,7 +282,7 @@ reaches_channel(const char *login, const char *command, const char *arguments, e
 		locked_say(&g, USER, "EXEC");
 	bool reached = memcmp(g.reply, ":1\r\n", 4) == 0 || memcmp(g.reply, "*1\r\n:1\r\n", 8) == 0;
 	for (enum channel_kind kind = CHANNEL_PLAIN; kind <= CHANNEL_PATTERN; kind++)
-		reached |= pubsub_listeners(g.group.members[USER], kind, SPAN("secret"), true) > 0;
+		reached |= pubsub_listeners(g.group.servers[USER], kind, SPAN("secret"), true) > 0;
 	return reached;
 }
 

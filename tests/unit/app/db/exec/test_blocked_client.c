@@ -46,7 +46,7 @@ static void
 setup(unsigned members)
 {
 	d = server_fixture_open(members);
-	home = d->group.members[members - 1];
+	home = d->group.servers[members - 1];
 	for (unsigned i = 0; i < WAITERS; i++) {
 		memset(&waiters[i], 0, sizeof(waiters[i]));
 		session_open(home, &waiters[i].session, "w", "l", 1000);
@@ -95,8 +95,8 @@ pass_ms(uint64_t ms)
 	d->now_us += ms * 1000;
 	d->unix_ms += ms;
 	for (unsigned i = 0; i < d->group.count; i++) {
-		server_set_time(d->group.members[i], d->unix_ms, d->now_us);
-		server_tick(d->group.members[i], 100);
+		server_set_time(d->group.servers[i], d->unix_ms, d->now_us);
+		server_tick(d->group.servers[i], 100);
 	}
 }
 
@@ -106,7 +106,7 @@ answered(unsigned member)
 {
 	struct blocked_client *t;
 	unsigned count = 0;
-	for (; (t = blocked_clients_answered(d->group.members[member])) != NULL; count++)
+	for (; (t = blocked_clients_answered(d->group.servers[member])) != NULL; count++)
 		ck_assert(blocked_client_leave(t));
 	return count;
 }
@@ -347,7 +347,7 @@ START_TEST(a_new_replica_sends_who_waits_away)
 {
 	setup(1);
 	ck_assert(wait_for(0, "BLPOP l 0"));
-	blocked_clients_end_all(d->group.members[0], UNBLOCK_ROLE);
+	blocked_clients_end_all(d->group.servers[0], UNBLOCK_ROLE);
 	HEARS(&waiters[0],
 	      "-UNBLOCKED force unblock from blocking operation, instance state changed "
 	      "(master -> replica?)\r\n");
@@ -407,7 +407,7 @@ END_TEST
 START_TEST(an_answered_client_leaves_when_its_slots_are_free)
 {
 	setup(2);
-	struct server *other = d->group.members[0];
+	struct server *other = d->group.servers[0];
 	ck_assert(wait_for(0, "BLPOP foo bar 0.01"));
 	hold_slot(other, "foo");
 	server_set_time(home, d->unix_ms, d->now_us + 11000);
@@ -431,7 +431,7 @@ push_while_the_destination_is_busy(void)
 	ck_assert(wait_for(1, "BLPOP foo 0"));
 	hold_slot(home, "bar");
 	SAY("RPUSH foo a b", ":2\r\n");
-	server_tick(d->group.members[0], 100);
+	server_tick(d->group.servers[0], 100);
 	server_unlock(home);
 	ck_assert_uint_eq(answered(0), 0);
 }
@@ -439,7 +439,7 @@ push_while_the_destination_is_busy(void)
 START_TEST(a_client_with_a_busy_slot_is_served_later_and_keeps_its_place)
 {
 	push_while_the_destination_is_busy();
-	ck_assert_uint_lt(server_next_at(d->group.members[0]), d->now_us + 1000);
+	ck_assert_uint_lt(server_next_at(d->group.servers[0]), d->now_us + 1000);
 	pass_ms(1);
 	HEARS(&waiters[0], "$1\r\na\r\n");
 	HEARS(&waiters[1], "*2\r\n$3\r\nfoo\r\n$1\r\nb\r\n");
@@ -452,10 +452,10 @@ END_TEST
 START_TEST(a_deferred_key_is_not_served_while_writes_are_paused)
 {
 	push_while_the_destination_is_busy();
-	d->group.members[0]->writes_paused = true;
+	d->group.servers[0]->delayed = ACTION_CHANGE;
 	pass_ms(1);
 	ck_assert_uint_eq(answered(0), 0);
-	d->group.members[0]->writes_paused = false;
+	d->group.servers[0]->delayed = 0;
 	pass_ms(1);
 	ck_assert_uint_eq(answered(0), 2);
 	teardown();
@@ -494,7 +494,7 @@ static void
 fed(const char *expected)
 {
 	char text[512];
-	struct span bytes = feed_take(d->group.members[0]);
+	struct span bytes = feed_take(d->group.servers[0]);
 	size_t len = 0;
 	for (size_t i = 0; i < bytes.len;
 	     i++) { /* words alone: lengths and ends of lines left out */
@@ -513,7 +513,7 @@ fed(const char *expected)
 START_TEST(replicas_are_told_what_was_popped_after_what_was_pushed)
 {
 	setup(1);
-	d->group.members[0]->feed.on = true;
+	d->group.servers[0]->feed.on = true;
 	ck_assert(wait_for(0, "BLPOP no l 0"));
 	ck_assert(wait_for(1, "BLMOVE l m LEFT RIGHT 0"));
 	ck_assert(wait_for(2, "BZPOPMAX z 0"));
@@ -583,17 +583,17 @@ START_TEST(a_node_that_has_handed_over_redirects_instead_of_pausing)
 	ck_assert(slot_table_set_endpoint(table, 2, "10.0.0.9:6379"));
 	slot_table_set(table, slot, slot_word(SLOT_LOCAL, 0));
 	ck_assert(wait_for(0, "BLPOP foo 0"));
-	d->group.shutting_down = d->group.hands_over = true;
+	stops_set(&d->group, STOP_SHUTDOWN | STOP_HANDOVER, true);
 	slot_table_set(table, slot, slot_word(SLOT_REMOTE, 2));
 	slot_table_set_mode(table, SLOT_MODE_OK | SLOT_MODE_REPLICA, 2);
-	ck_assert_int_eq(server_pause_level(home), PAUSE_WRITES);
+	ck_assert_int_eq(stops_pause_level(server_stops(home)), PAUSE_WRITES);
 	slot_table_change_mode(table, SLOT_MODE_FOLLOWS, 0);
-	ck_assert_int_eq(server_pause_level(home), PAUSE_NONE);
+	ck_assert_int_eq(stops_pause_level(server_stops(home)), PAUSE_NONE);
 	blocked_clients_end_all(home, UNBLOCK_ROLE);
 	HEARS(&waiters[0], "-MOVED 12182 10.0.0.9:6379\r\n");
 	ck_assert_uint_eq(answered(0), 1);
 	slot_table_set_mode(table, SLOT_MODE_OK, SLOT_NODE_NONE); /* it is elected again */
-	ck_assert_int_eq(server_pause_level(home), PAUSE_WRITES);
+	ck_assert_int_eq(stops_pause_level(server_stops(home)), PAUSE_WRITES);
 	d->group.slots = NULL;
 	d->group.sharded = false;
 	free(table);

@@ -11,7 +11,7 @@ static struct server_fixture *d;
 static struct server *
 server(void)
 {
-	return d->group.members[0];
+	return d->group.servers[0];
 }
 
 static void

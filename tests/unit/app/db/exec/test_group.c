@@ -71,10 +71,10 @@ gather(struct session_fixture *t)
 	memset(sums, 0, sizeof(sums));
 	ck_assert(of->size == NULL || of->size(t->server, &t->call) <= sizeof(sums));
 	for (unsigned i = group.count; i-- > 0;)
-		add_share(group.members[i], &t->call, &g);
-	group.members[0]->gathered = &g;
-	call_execute(group.members[0], &t->call, &t->writer);
-	group.members[0]->gathered = NULL;
+		add_share(group.servers[i], &t->call, &g);
+	group.servers[0]->gathered = &g;
+	call_execute(group.servers[0], &t->call, &t->writer);
+	group.servers[0]->gathered = NULL;
 }
 
 /* A client of member home. */
@@ -417,7 +417,7 @@ START_TEST(at_its_own_port_a_lcore_speaks_of_its_own_keys)
 		keys += (unsigned)strtoul(say(m, "DBSIZE") + 1, NULL, 10);
 		listed += (unsigned)strtoul(say(m, "KEYS *") + 1, NULL, 10);
 		ck_assert_int_eq(sscanf(say(m, "RANDOMKEY"), "$%*u\r\n%31s", line), 1);
-		ck_assert_uint_eq(member_of_port(&group, slot_of(line)), m);
+		ck_assert_uint_eq(server_of_port(&group, slot_of(line)), m);
 		do {
 			snprintf(line, sizeof(line), "SCAN %lu", cursor);
 			cursor = note_scan(say(m, line), seen);
@@ -435,10 +435,10 @@ END_TEST
 START_TEST(neighbouring_slots_are_announced_for_one_port)
 {
 	setup(MEMBERS);
-	ck_assert_uint_eq(member_of_port(&group, 0), 0);
-	ck_assert_uint_eq(member_of_port(&group, 63), 0);
-	ck_assert_uint_eq(member_of_port(&group, 64), 1);
-	ck_assert_uint_eq(member_of_port(&group, 16383), 255 % MEMBERS);
+	ck_assert_uint_eq(server_of_port(&group, 0), 0);
+	ck_assert_uint_eq(server_of_port(&group, 63), 0);
+	ck_assert_uint_eq(server_of_port(&group, 64), 1);
+	ck_assert_uint_eq(server_of_port(&group, 16383), 255 % MEMBERS);
 	teardown();
 }
 END_TEST

@@ -682,7 +682,7 @@ START_TEST(nothing_is_evicted_while_the_offset_must_stand_still)
 	struct session_fixture *t = open_alone("allkeys-lru");
 	fill(t, 0, 1000, "");
 	limit(t, memory_used(t->server) / 2);
-	t->server->writes_paused = true;
+	t->server->delayed = ACTION_CHANGE;
 	next_turn(t);
 	server_tick(t->server, 1000);
 	ck_assert_uint_eq(keyspace_count(t->server->keys), 1000);
@@ -690,7 +690,7 @@ START_TEST(nothing_is_evicted_while_the_offset_must_stand_still)
 	ck_assert_str_eq(session_fixture_line(t, "GET k"), "+QUEUED\r\n"); /* takes memory, too */
 	session_fixture_line(t, "DISCARD");
 	ck_assert_uint_eq(keyspace_count(t->server->keys), 1000);
-	t->server->writes_paused = false;
+	t->server->delayed = 0;
 	next_turn(t);
 	server_tick(t->server, 1000);
 	ck_assert_uint_eq(keyspace_count(t->server->keys), 1000 - EVICT_TURN_MAX);

@@ -36,9 +36,9 @@ setup(const char *classes, struct session *listener)
 	d = server_fixture_open(3);
 	events[0] = '\0';
 	for (unsigned i = 0; i < 3; i++)
-		d->group.members[i]->hooks.serve.publish = note;
-	session_open(d->group.members[1], listener, "l", "l", 1000);
-	ck_assert(pubsub_subscribe(d->group.members[1], listener, CHANNEL_PATTERN, SPAN("*")));
+		d->group.servers[i]->hooks.serve.publish = note;
+	session_open(d->group.servers[1], listener, "l", "l", 1000);
+	ck_assert(pubsub_subscribe(d->group.servers[1], listener, CHANNEL_PATTERN, SPAN("*")));
 	snprintf(words, sizeof(words), "CONFIG SET notify-keyspace-events %s", classes);
 	ck_assert_str_eq(say(d, words), "+OK\r\n");
 }
@@ -46,7 +46,7 @@ setup(const char *classes, struct session *listener)
 static void
 teardown(struct session *listener)
 {
-	session_close(d->group.members[1], listener);
+	session_close(d->group.servers[1], listener);
 	server_fixture_close(d);
 }
 
@@ -54,7 +54,7 @@ START_TEST(letters_are_read_and_shown_as_redis_does)
 {
 	static const char *const rows[][2] = {
 		{"", ""},         {"KEA", "AKE"},
-		{"KAmn", "AKm"},  {"K$lshzxetdnm", "$lshzxetdnKm"},
+		{"KAmn", "AnKm"}, {"K$lshzxetdnm", "$lshzxetdnKm"},
 		{"EK$g", "g$KE"}, {"g$lshzxetdK", "AK"},
 		{"nK", "nK"},
 	};
@@ -66,6 +66,11 @@ START_TEST(letters_are_read_and_shown_as_redis_does)
 		ck_assert_str_eq(text, rows[i][1]);
 	}
 	ck_assert(!notify_parse("KEq", &classes));
+	for (uint32_t each = 0; each < 2 * NOTIFY_MISS;
+	     each++) { /* CONFIG REWRITE writes the text */
+		notify_text(each, text);
+		ck_assert(notify_parse(text, &classes) && classes == each);
+	}
 }
 END_TEST
 
@@ -133,7 +138,7 @@ START_TEST(a_command_with_very_many_keys_is_told_of_each)
 	struct session listener;
 	setup("Eg", &listener);
 	for (unsigned i = 0; i < 3; i++)
-		d->group.members[i]->hooks.serve.publish = count;
+		d->group.servers[i]->hooks.serve.publish = count;
 	argv[0] = SPAN("MSET");
 	for (unsigned i = 0; i < MANY; i++) {
 		int len = snprintf(names[i], sizeof(names[i]), "{t}%u", i);

@@ -11,10 +11,10 @@ static struct server_fixture *
 open_replica(void)
 {
 	struct server_fixture *d = server_fixture_open(MEMBERS);
-	atomic_store(&d->group.mode, SLOT_MODE_REPLICA | SLOT_MODE_LINK_UP);
+	atomic_store(&d->group.mode, SLOT_MODE_REPLICA | SLOT_MODE_FOLLOWS | SLOT_MODE_LINK_UP);
 	for (unsigned i = 0; i < MEMBERS; i++) {
-		d->group.members[i]->config.replica_read_only = false;
-		keyspace_keep_expired(d->group.members[i]->keys, true);
+		d->group.servers[i]->config.replica_read_only = false;
+		keyspace_keep_expired(d->group.servers[i]->keys, true);
 	}
 	return d;
 }
@@ -27,11 +27,11 @@ pass(struct server_fixture *d, uint64_t ms)
 		d->unix_ms += TICK_US / 1000;
 		d->now_us += TICK_US;
 		for (unsigned i = 0; i < MEMBERS; i++) {
-			server_set_time(d->group.members[i], d->unix_ms, d->now_us);
-			server_tick(d->group.members[i], 1000);
+			server_set_time(d->group.servers[i], d->unix_ms, d->now_us);
+			server_tick(d->group.servers[i], 1000);
 		}
 	}
-	return keyspace_count(d->group.members[0]->keys);
+	return keyspace_count(d->group.servers[0]->keys);
 }
 
 START_TEST(a_replica_deletes_what_its_own_clients_gave_a_time)
@@ -49,7 +49,7 @@ START_TEST(a_replica_deletes_what_its_own_clients_gave_a_time)
 	ck_assert_uint_eq(pass(d, 1000), 1);
 	ck_assert_str_eq(say(d, "GET primary"), "$-1\r\n");
 	for (unsigned i = 0; i < MEMBERS; i++)
-		ck_assert_ptr_null(d->group.members[i]->own_times);
+		ck_assert_ptr_null(d->group.servers[i]->own_times);
 	server_fixture_close(d);
 }
 END_TEST
@@ -85,7 +85,7 @@ START_TEST(a_replica_is_behind_until_all_expired_keys_are_deleted)
 			say(d, words);
 	}
 	for (unsigned i = 0; i < MEMBERS; i++) {
-		struct server *server = d->group.members[i];
+		struct server *server = d->group.servers[i];
 		server_set_time(server, d->unix_ms + TICK_US / 1000, d->now_us + TICK_US);
 		do {
 			turn_begin(server, 0);
@@ -96,7 +96,41 @@ START_TEST(a_replica_is_behind_until_all_expired_keys_are_deleted)
 		ck_assert_ptr_null(server->own_times);
 		ck_assert_uint_le(server->turn.most_units, TURN_UNITS);
 	}
-	ck_assert_uint_eq(keyspace_count(d->group.members[0]->keys), 0);
+	ck_assert_uint_eq(keyspace_count(d->group.servers[0]->keys), 0);
+	server_fixture_close(d);
+}
+END_TEST
+
+START_TEST(a_key_keeps_its_time_when_the_primary_changes_or_swaps_it)
+{
+	struct server_fixture *d = open_replica();
+	say(d, "SET changed v PX 1000");
+	say(d, "SET replaced v PX 1000");
+	say(d, "SET swapped v PX 30000");
+	d->session.flags |= SESSION_PRIMARY;
+	say(d, "APPEND changed v");
+	say(d, "SET replaced v");
+	ck_assert_uint_eq(pass(d, 500), 3);
+	ck_assert_uint_eq(pass(d, 1000), 2);
+	ck_assert_str_eq(say(d, "SWAPDB 0 1"), "+OK\r\n");
+	ck_assert_uint_eq(pass(d, 28000), 2);
+	ck_assert_uint_eq(pass(d, 1000), 1);
+	server_fixture_close(d);
+}
+END_TEST
+
+START_TEST(a_promotion_forgets_all_records)
+{
+	struct server_fixture *d = open_replica();
+	struct key key;
+	say(d, "SET k v EX 1000");
+	keyspace_key(d->group.servers[0]->keys, SPAN("k"), &key);
+	ck_assert(keyspace_has_listeners(d->group.servers[0]->keys, key.slot));
+	atomic_store(&d->group.mode, 0);
+	ck_assert_uint_eq(pass(d, 200), 1);
+	ck_assert(!keyspace_has_listeners(d->group.servers[0]->keys, key.slot));
+	for (unsigned i = 0; i < MEMBERS; i++)
+		ck_assert_ptr_null(d->group.servers[i]->own_times);
 	server_fixture_close(d);
 }
 END_TEST
@@ -106,5 +140,7 @@ main(void)
 {
 	return RUN_CASES("own_times", a_replica_deletes_what_its_own_clients_gave_a_time,
 			 the_last_time_that_a_key_got_counts,
+			 a_key_keeps_its_time_when_the_primary_changes_or_swaps_it,
+			 a_promotion_forgets_all_records,
 			 a_replica_is_behind_until_all_expired_keys_are_deleted);
 }

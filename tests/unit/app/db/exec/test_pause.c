@@ -36,7 +36,7 @@ waits(unsigned member, const char *words)
 {
 	struct session_fixture *t = &members[member];
 	session_fixture_identify(t, words);
-	return call_is_paused(&t->call, server_pause_level(t->server));
+	return call_is_paused(&t->call, stops_pause_level(server_stops(t->server)));
 }
 
 START_TEST(a_pause_holds_on_every_member_until_its_time)

@@ -57,13 +57,13 @@ setup(unsigned members)
 	d = server_fixture_open(members);
 	published[0] = '\0';
 	for (unsigned i = 0; i < members; i++) {
-		d->group.members[i]->hooks.serve.writer = writer_of;
-		d->group.members[i]->hooks.serve.publish = note_published;
-		d->group.members[i]->hooks.serve.owner = published;
+		d->group.servers[i]->hooks.serve.writer = writer_of;
+		d->group.servers[i]->hooks.serve.publish = note_published;
+		d->group.servers[i]->hooks.serve.owner = published;
 	}
 	for (unsigned i = 0; i < EARS; i++) {
 		memset(&ears[i], 0, sizeof(ears[i]));
-		session_open(d->group.members[i == 2 ? members - 1 : 0], &ears[i].session, "e", "l",
+		session_open(d->group.servers[i == 2 ? members - 1 : 0], &ears[i].session, "e", "l",
 			     1000);
 		ears[i].w.sink = &sink;
 		ears[i].w.at = (uint8_t *)ears[i].text;
@@ -75,14 +75,14 @@ static void
 teardown(void)
 {
 	for (unsigned i = 0; i < EARS; i++)
-		session_close(d->group.members[i == 2 ? d->group.count - 1 : 0], &ears[i].session);
+		session_close(d->group.servers[i == 2 ? d->group.count - 1 : 0], &ears[i].session);
 	server_fixture_close(d);
 }
 
 static void
 listen_to(unsigned ear, enum channel_kind kind, const char *name)
 {
-	struct server *server = d->group.members[ear == 2 ? d->group.count - 1 : 0];
+	struct server *server = d->group.servers[ear == 2 ? d->group.count - 1 : 0];
 	struct span channel = {(const uint8_t *)name, strlen(name)};
 	ck_assert(pubsub_subscribe(server, &ears[ear].session, kind, channel));
 }
@@ -140,9 +140,9 @@ START_TEST(messages_reach_channels_then_patterns)
 	HEARS(1, ">3\r\n$8\r\nsmessage\r\n$4\r\nnews\r\n$1\r\nx\r\n");
 	SAY("PUBLISH other x", ":0\r\n");
 	HEARS(0, "");
-	ck_assert_ptr_eq(pubsub_next_to_flush(d->group.members[0]), &ears[0].session);
-	ck_assert_ptr_eq(pubsub_next_to_flush(d->group.members[0]), &ears[1].session);
-	ck_assert_ptr_null(pubsub_next_to_flush(d->group.members[0]));
+	ck_assert_ptr_eq(pubsub_next_to_flush(d->group.servers[0]), &ears[0].session);
+	ck_assert_ptr_eq(pubsub_next_to_flush(d->group.servers[0]), &ears[1].session);
+	ck_assert_ptr_null(pubsub_next_to_flush(d->group.servers[0]));
 	SAY("PUBSUB NUMSUB news other", "*4\r\n$4\r\nnews\r\n:1\r\n$5\r\nother\r\n:0\r\n");
 	SAY("PUBSUB SHARDNUMSUB news", "*2\r\n$4\r\nnews\r\n:1\r\n");
 	SAY("PUBSUB CHANNELS n*", "*1\r\n$4\r\nnews\r\n");
@@ -157,7 +157,7 @@ END_TEST
 START_TEST(members_that_listen_are_handed_the_message)
 {
 	setup(3);
-	struct server *last = d->group.members[2];
+	struct server *last = d->group.servers[2];
 	listen_to(0, CHANNEL_PLAIN, "a");
 	listen_to(2, CHANNEL_PLAIN, "a");
 	listen_to(2, CHANNEL_PATTERN, "*");
@@ -175,7 +175,7 @@ END_TEST
 START_TEST(who_has_gone_is_forgotten_without_a_barrier)
 {
 	setup(2);
-	struct server *last = d->group.members[1];
+	struct server *last = d->group.servers[1];
 	listen_to(2, CHANNEL_PLAIN, "a");
 	pubsub_deliver(last, CHANNEL_PLAIN, SPAN("a"), SPAN("x"));
 	pubsub_close(last, &ears[2].session);
@@ -203,14 +203,14 @@ START_TEST(a_slot_that_left_takes_its_channels_along)
 	slot_table_set_mode(table, SLOT_MODE_OK, 1);
 	slot_table_set(table, 12182, slot_word(SLOT_MIGRATING, 2));
 	slot_table_set(table, 5061, slot_word(SLOT_LOCAL, 1));
-	pubsub_tick(d->group.members[0], true);
+	pubsub_tick(d->group.servers[0], true);
 	HEARS(0, "");
 	slot_table_set_mode(table, SLOT_MODE_OK | SLOT_MODE_STEPS_DOWN, 2);
 	slot_table_set(table, 12182, slot_word(SLOT_REMOTE, 2));
-	pubsub_tick(d->group.members[0], true);
+	pubsub_tick(d->group.servers[0], true);
 	HEARS(0, ""); /* the slot stays in our shard */
 	slot_table_set_mode(table, SLOT_MODE_OK, 1);
-	pubsub_tick(d->group.members[0], true);
+	pubsub_tick(d->group.servers[0], true);
 	HEARS(0, "*3\r\n$12\r\nsunsubscribe\r\n$3\r\nfoo\r\n:1\r\n");
 	HEARS(1, "*3\r\n$12\r\nsunsubscribe\r\n$3\r\nfoo\r\n:0\r\n");
 	ck_assert_uint_eq(pubsub_count(&ears[0].session, CHANNEL_PLAIN), 1);
@@ -231,7 +231,7 @@ START_TEST(replicas_outside_cluster_mode_get_messages_with_the_stream)
 	static const char *const streams[] = {"*3\r\n$7\r\nPUBLISH\r\n$4\r\nnews\r\n$2\r\nhi\r\n",
 					      "*3\r\n$8\r\nSPUBLISH\r\n$4\r\nnews\r\n$2\r\nhi\r\n"};
 	setup(1);
-	struct server *server = d->group.members[0];
+	struct server *server = d->group.servers[0];
 	server->feed.on = true;
 	for (size_t i = 0; i < 2; i++) {
 		SAY(lines[i], ":0\r\n");
@@ -253,8 +253,8 @@ START_TEST(at_the_end_nobody_is_told)
 	d->group.sharded = true;
 	slot_table_set_mode(table, SLOT_MODE_OK, 1);
 	slot_table_set(table, 12182, slot_word(SLOT_REMOTE, 2));
-	keyspace_set_exclusive(d->group.members[0]->keys, true);
-	pubsub_free(d->group.members[0]);
+	keyspace_set_exclusive(d->group.servers[0]->keys, true);
+	pubsub_free(d->group.servers[0]);
 	HEARS(2, "");
 	ck_assert_ptr_null(ears[2].session.listener);
 	d->group.slots = NULL;
@@ -292,7 +292,7 @@ START_TEST(subscriptions_are_found_while_the_tables_grow_and_shrink)
 {
 	const unsigned count = 3000;
 	setup(1);
-	struct server *server = d->group.members[0];
+	struct server *server = d->group.servers[0];
 	for (unsigned kind = CHANNEL_PLAIN; kind <= CHANNEL_PATTERN; kind++) {
 		listen_to(1, kind, "c7");
 		size_t used = d->allocator.used;
@@ -326,7 +326,7 @@ START_TEST(all_channels_of_a_lost_slot_close_and_no_others)
 	d->group.sharded = true;
 	slot_table_set(table, 5061, slot_word(SLOT_LOCAL, 1));
 	for (unsigned i = 0; i < 2; i++) {
-		struct server *member = d->group.members[i];
+		struct server *member = d->group.servers[i];
 		pubsub_tick(member, true);
 		ck_assert_uint_eq(pubsub_total(&d->group, CHANNEL_SHARD), 15 - 5 * i);
 		pubsub_tick(member, true);

@@ -4,7 +4,6 @@
 
 #include <stdlib.h>
 
-#include "app/db/exec/node_role.h"
 #include "app/db/store/slot_table.h"
 #include "proto/base/crc16.h"
 #include "tests/unit/app/db/cmd/session_fixture.h"
@@ -263,7 +262,7 @@ START_TEST(nothing_is_written_while_the_data_lcores_still_follow)
 	setup();
 	arrange(SLOT_LOCAL, OK, 0);
 	slot_table_change_mode(table, SLOT_MODE_FOLLOWS, 0);
-	ck_assert(node_role(slot_table_mode(table)) == ROLE_PROMOTING);
+	ck_assert(role_in(slot_table_mode(table)) == ROLE_PROMOTING);
 	ck_assert_str_eq(session_fixture_line(&session_fixture, "SET {h} v"),
 			 "-READONLY You can't write against a read only replica.\r\n");
 	ck_assert_str_eq(session_fixture_line(&session_fixture, "GET {h}"), "$4\r\nhere\r\n");
@@ -271,9 +270,9 @@ START_TEST(nothing_is_written_while_the_data_lcores_still_follow)
 	ck_assert_str_eq(session_fixture_line(&session_fixture, "SET {h} stream"), "+OK\r\n");
 	arrange(SLOT_LOCAL, OK, 0);
 	slot_table_change_mode(table, 0, SLOT_MODE_FOLLOWS); /* they have met */
-	ck_assert(node_role(slot_table_mode(table)) == ROLE_PRIMARY);
+	ck_assert(role_in(slot_table_mode(table)) == ROLE_PRIMARY);
 	ck_assert_str_eq(session_fixture_line(&session_fixture, "SET {h} v"), "+OK\r\n");
-	ck_assert(node_role(SLOT_MODE_FOLLOWS | SLOT_MODE_REPLICA) == ROLE_REPLICA);
+	ck_assert(role_in(SLOT_MODE_FOLLOWS | SLOT_MODE_REPLICA) == ROLE_REPLICA);
 	teardown();
 }
 END_TEST
@@ -456,7 +455,7 @@ START_TEST(a_node_that_has_handed_over_serves_no_old_value)
 	arrange(SLOT_REMOTE, OK | SLOT_MODE_REPLICA, SESSION_READONLY);
 	ck_assert_int_eq(check("GET {h}"), REDIRECT_NONE);
 	slot_table_change_mode(table, SLOT_MODE_FOLLOWS, 0);
-	group.hands_over = true;
+	stops_set(&group, STOP_HANDOVER, true);
 	ck_assert_int_eq(check("GET {h}"), REDIRECT_MOVED);
 	teardown();
 }

@@ -138,24 +138,24 @@ START_TEST(the_state_of_the_node_refuses_commands)
 	group.mode = SLOT_MODE_LOADING;
 	expect("GET k", REFUSAL_LOADING, "loading", "-LOADING");
 	group.mode = 0;
-	group.closed = GROUP_LOADING;
+	group.stops = STOP_LOADING_FILE;
 	expect("GET k", REFUSAL_LOADING, "loading", "-LOADING");
-	group.closed = GROUP_UNDECIDED;
+	group.stops = STOP_OWES_HISTORY;
 	expect("FUNCTION FLUSH", REFUSAL_UNDECIDED, "undecided", "-CLUSTERDOWN");
 	expect("SET k v", REFUSAL_UNDECIDED, "undecided", "-CLUSTERDOWN");
-	expect("FLUSHALL", REFUSAL_NONE, "none", "");
+	expect("FLUSHALL", REFUSAL_UNDECIDED, "undecided", "-CLUSTERDOWN");
 	expect("GET k", REFUSAL_NONE, "none", "");
-	group.closed = GROUP_BUSY;
+	group.stops = STOP_BUSY;
 	expect("GET k", REFUSAL_BUSY, "busy", "-BUSY");
-	group.closed = GROUP_NO_SYNC_WRITES;
+	group.stops = STOP_NO_SYNC_WRITES;
 	expect("SET k v", REFUSAL_NO_SYNC_REPLICAS, "no_sync_replicas",
 	       "-CLUSTERDOWN NOSYNCREPLICAS");
 	expect("GET k", REFUSAL_NONE, "none", "");
-	group.closed |= GROUP_NO_SYNC_READS;
+	group.stops |= STOP_NO_SYNC_READS;
 	expect("GET k", REFUSAL_NO_SYNC_REPLICAS, "no_sync_replicas",
 	       "-CLUSTERDOWN NOSYNCREPLICAS");
 	expect("PING", REFUSAL_NONE, "none", "");
-	group.closed = 0;
+	group.stops = 0;
 	session_fixture_close(&t);
 }
 END_TEST
@@ -171,7 +171,7 @@ START_TEST(a_write_needs_replicas_a_disk_and_memory)
 	config("maxmemory 1");
 	expect("SET k v", REFUSAL_NO_MEMORY, "no_memory", "-OOM");
 	group.aof_errno = ENOSPC;
-	group.closed = GROUP_AOF_FAILED;
+	group.stops = STOP_AOF_FAILED;
 	expect("SET k v", REFUSAL_AOF_FAILED, "aof_failed",
 	       "-MISCONF Errors writing to the AOF file: No space left on device");
 	expect("GET k", REFUSAL_NONE, "none", "");
@@ -208,7 +208,7 @@ START_TEST(a_member_of_a_set_sends_clients_away_unless_it_can_serve)
 	slot_table_set(table, 0, slot_word(SLOT_LOCAL, 0));
 	table->mode = SLOT_MODE_OK;
 	expect("MSET a 1 b 2", REFUSAL_NONE, "none", "");
-	group.closed = GROUP_NO_SYNC_WRITES;
+	group.stops = STOP_NO_SYNC_WRITES;
 	expect("MGET a b", REFUSAL_NONE, "none", "");
 	expect("SET k v", REFUSAL_SENT_AWAY, "sent_away", "-LOADING This node is waiting");
 	table->mode = follows;

@@ -20,7 +20,7 @@ static void
 begin(enum replay_source source)
 {
 	fixture = server_fixture_open(1);
-	reader = (struct reader){.server = fixture->group.members[0], .source = source};
+	reader = (struct reader){.server = fixture->group.servers[0], .source = source};
 	commands = 0;
 }
 

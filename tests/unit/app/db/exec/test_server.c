@@ -42,8 +42,8 @@ static void
 set_clock(struct server_fixture *d)
 {
 	for (unsigned i = 0; i < d->group.count; i++) {
-		d->group.members[i]->hooks.process.ticks = look;
-		d->group.members[i]->hooks.process.ticks_per_us = 1000;
+		d->group.servers[i]->hooks.process.ticks = look;
+		d->group.servers[i]->hooks.process.ticks_per_us = 1000;
 	}
 }
 
@@ -123,7 +123,7 @@ START_TEST(time_stands_still_while_a_script_runs)
 {
 	struct server_fixture *d = server_fixture_open(1);
 	ck_assert_str_eq(say(d, "TIME"), "*2\r\n$10\r\n1700000000\r\n$1\r\n0\r\n");
-	d->group.members[0]->hooks.lcore.wall_us = look_at_the_wall;
+	d->group.servers[0]->hooks.lcore.wall_us = look_at_the_wall;
 	wall_us = 1700000000000000 - 300000 + 17;
 	ck_assert_str_eq(say(d, "TIME"), "*2\r\n$10\r\n1700000000\r\n$2\r\n17\r\n");
 	const struct span argv[] = {
@@ -153,7 +153,7 @@ static bool
 is_closed_when_idle(uint32_t flags, enum session_wait wait)
 {
 	struct server_fixture *d = server_fixture_open(1);
-	struct server *server = d->group.members[0];
+	struct server *server = d->group.servers[0];
 	server->hooks.serve.moves = does_move;
 	say(d, "CONFIG SET timeout 5");
 	d->session.flags |= flags;
@@ -267,7 +267,7 @@ static const struct {
 START_TEST(changes_are_counted_as_redis_server_counts_them)
 {
 	struct server_fixture *d = server_fixture_open(1);
-	const struct keyspace_counters *c = keyspace_counters(d->group.members[0]->keys);
+	const struct keyspace_counters *c = keyspace_counters(d->group.servers[0]->keys);
 	for (size_t i = 0; i < sizeof(counted) / sizeof(counted[0]); i++) {
 		uint64_t before = c->changes;
 		const char *reply = say(d, counted[i].words);
@@ -310,7 +310,7 @@ END_TEST
 START_TEST(errors_of_further_codes_count_in_all_only)
 {
 	struct server_fixture *d = server_fixture_open(1);
-	struct server *server = d->group.members[0];
+	struct server *server = d->group.servers[0];
 	char text[ERROR_CODE_MAX + 8], total[64];
 	for (unsigned i = 0; i <= ERROR_CODES_MAX; i++) {
 		snprintf(text, sizeof(text), "CODE%u x", i);
@@ -331,7 +331,7 @@ END_TEST
 START_TEST(the_rate_is_that_of_the_last_seconds)
 {
 	struct server_fixture *d = server_fixture_open(1);
-	struct server *server = d->group.members[0];
+	struct server *server = d->group.servers[0];
 	for (unsigned turn = 0; turn < 100; turn++) { /* 10 s of 50 commands a second */
 		for (unsigned i = 0; i < 5; i++)
 			say(d, "PING");
@@ -350,7 +350,7 @@ END_TEST
 START_TEST(a_key_goes_soon_after_its_time_wherever_it_is)
 {
 	struct server_fixture *d = server_fixture_open(1);
-	struct server *server = d->group.members[0];
+	struct server *server = d->group.servers[0];
 	say(d, "MSET foo 1 bar 2 hello 3"); /* slots 12182, 5061, 866 */
 	say(d, "PEXPIRE foo 50");
 	say(d, "PEXPIRE bar 50");
@@ -373,7 +373,7 @@ END_TEST
 START_TEST(a_timer_ends_in_time_among_many_lasting_keys)
 {
 	struct server_fixture *d = server_fixture_open(1);
-	struct server *server = d->group.members[0];
+	struct server *server = d->group.servers[0];
 	char line[64];
 	for (unsigned i = 0; i < LASTING_KEYS; i++) {
 		snprintf(line, sizeof(line), "SET lasting:%u 1", i);
@@ -398,7 +398,7 @@ static uint64_t
 pause_after_a_tick(unsigned ended)
 {
 	struct server_fixture *d = server_fixture_open(1);
-	struct server *server = d->group.members[0];
+	struct server *server = d->group.servers[0];
 	char line[64];
 	for (unsigned i = 0; i < 3000; i++) {
 		snprintf(line, sizeof(line), "SET {one}%u 1 PX %u", i, i < ended ? 5 : 500000);
@@ -440,7 +440,7 @@ START_TEST(info_tells_the_average_time_left_and_resetstat_forgets_expired_keys)
 	say(d, "PEXPIRE short 1");
 	d->unix_ms += 10;
 	for (unsigned i = 0; i < 3; i++)
-		server_set_time(d->group.members[i], d->unix_ms, d->now_us);
+		server_set_time(d->group.servers[i], d->unix_ms, d->now_us);
 	say(d, "GET short");
 	ck_assert_ptr_nonnull(strstr(say(d, "INFO stats"), "expired_keys:1\r\n"));
 	say(d, "CONFIG RESETSTAT");

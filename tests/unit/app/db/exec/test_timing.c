@@ -45,8 +45,8 @@ open_with_clock(const char *slower_than)
 {
 	struct server_fixture *d = server_fixture_open(1);
 	char text[64];
-	d->group.members[0]->hooks.process.ticks = look;
-	d->group.members[0]->hooks.process.ticks_per_us = 1000;
+	d->group.servers[0]->hooks.process.ticks = look;
+	d->group.servers[0]->hooks.process.ticks_per_us = 1000;
 	say(d, "SET key value");
 	snprintf(text, sizeof(text), "CONFIG SET slowlog-log-slower-than %s", slower_than);
 	say(d, text);
@@ -69,15 +69,15 @@ run_group(struct server_fixture *d, const struct costly *requests, unsigned coun
 			at += len;
 		}
 		calls[i] = (struct call){.session = &d->session, .argv = words[i], .argc = argc};
-		call_identify(d->group.members[0], &calls[i]);
+		call_identify(d->group.servers[0], &calls[i]);
 		calls[i].grouped = true;
 	}
 	for (unsigned i = 0; i < count; i++) {
 		struct costly_writer out = {.w = {.sink = &sink, .protocol = 2},
 					    .us = requests[i].us};
-		call_execute(d->group.members[0], &calls[i], &out.w);
+		call_execute(d->group.servers[0], &calls[i], &out.w);
 	}
-	call_end_group(d->group.members[0]);
+	call_end_group(d->group.servers[0]);
 }
 
 START_TEST(equal_calls_read_the_clock_twice_and_each_counts_with_its_share)

@@ -28,7 +28,7 @@ teardown(void)
 static bool
 is_watched(const char *key)
 {
-	return keyspace_has_listeners(d->group.members[0]->keys, slot_of(key));
+	return keyspace_has_listeners(d->group.servers[0]->keys, slot_of(key));
 }
 
 static enum call_route
@@ -36,7 +36,7 @@ route_of(const char *command)
 {
 	struct span name = {(const uint8_t *)command, strlen(command)};
 	struct call call = {.session = &d->session, .argv = &name, .argc = 1};
-	call_identify(d->group.members[0], &call);
+	call_identify(d->group.servers[0], &call);
 	return (enum call_route)call.route;
 }
 
@@ -266,7 +266,7 @@ END_TEST
 START_TEST(on_a_replica_the_del_of_a_key_whose_time_was_over_is_no_change)
 {
 	setup(1);
-	struct server *server = d->group.members[0];
+	struct server *server = d->group.servers[0];
 	struct key key;
 	keyspace_key(server->keys, SPAN("bar"), &key);
 	for (unsigned round = 0; round < 2; round++) {
@@ -289,7 +289,7 @@ END_TEST
 START_TEST(a_watch_in_a_busy_slot_is_released_by_a_later_tick)
 {
 	setup(2);
-	struct server *home = d->group.members[0], *other = d->group.members[1];
+	struct server *home = d->group.servers[0], *other = d->group.servers[1];
 	server_tick(home, 100);
 	SAY("WATCH foo bar", "+OK\r\n");
 	hold_slot(other, "bar");
@@ -311,7 +311,7 @@ END_TEST
 static void
 check_fed(const char *expected)
 {
-	struct span fed = feed_take(d->group.members[0]);
+	struct span fed = feed_take(d->group.servers[0]);
 	ck_assert_uint_eq(fed.len, strlen(expected));
 	ck_assert(fed.len == 0 || memcmp(fed.at, expected, fed.len) == 0);
 }
@@ -319,7 +319,7 @@ check_fed(const char *expected)
 START_TEST(replicas_get_one_transaction)
 {
 	setup(1);
-	d->group.members[0]->feed.on = true;
+	d->group.servers[0]->feed.on = true;
 	say(d, "MULTI");
 	say(d, "SET a 1");
 	say(d, "GET a");
@@ -343,7 +343,7 @@ START_TEST(an_expired_key_is_deleted_before_it_is_set)
 {
 	setup(2);
 	say(d, "SET bar 1 PX 10");
-	d->group.members[0]->feed.on = true;
+	d->group.servers[0]->feed.on = true;
 	d->unix_ms += 10;
 	say(d, "MULTI");
 	say(d, "INCR bar");
@@ -357,7 +357,7 @@ END_TEST
 START_TEST(a_queue_beyond_the_query_buffers_limit_ends_its_client)
 {
 	setup(1);
-	d->group.members[0]->config.client_query_buffer_limit = 1000;
+	d->group.servers[0]->config.client_query_buffer_limit = 1000;
 	say(d, "MULTI");
 	for (unsigned i = 0; i < 100 && !(d->session.flags & SESSION_CLOSE_NOW); i++)
 		SAY("SET some value", "+QUEUED\r\n");
@@ -382,9 +382,9 @@ START_TEST(a_transaction_whose_reply_finds_no_room_is_done_to_its_end)
 	const struct span exec = SPAN("EXEC");
 	for (unsigned members = 1; members <= 2; members++) {
 		setup(members);
-		d->group.members[0]->feed.on = true;
+		d->group.servers[0]->feed.on = true;
 		SAY("RPUSH l 1 2 3", ":3\r\n");
-		feed_take(d->group.members[0]);
+		feed_take(d->group.servers[0]);
 		SAY("MULTI", "+OK\r\n");
 		SAY("INCR foo", "+QUEUED\r\n");
 		SAY("LPOP l 2", "+QUEUED\r\n");
@@ -392,13 +392,13 @@ START_TEST(a_transaction_whose_reply_finds_no_room_is_done_to_its_end)
 		SAY("INCR bar", "+QUEUED\r\n");
 		struct resp_writer w = {.sink = &sink, .protocol = 2};
 		struct call call = {.session = &d->session, .argv = &exec, .argc = 1};
-		call_identify(d->group.members[0], &call);
-		dispatch(d->group.members[0], &call, &w);
+		call_identify(d->group.servers[0], &call);
+		dispatch(d->group.servers[0], &call, &w);
 		ck_assert(w.failed);
 		static const char fed[] = "*1\r\n$5\r\nMULTI\r\n*2\r\n$4\r\nINCR\r\n$3\r\nfoo\r\n"
 					  "*3\r\n$4\r\nLPOP\r\n$1\r\nl\r\n$1\r\n2\r\n"
 					  "*2\r\n$4\r\nINCR\r\n$3\r\nbar\r\n*1\r\n$4\r\nEXEC\r\n";
-		struct span bytes = feed_take(d->group.members[0]);
+		struct span bytes = feed_take(d->group.servers[0]);
 		ck_assert_uint_eq(bytes.len, sizeof(fed) - 1);
 		ck_assert_mem_eq(bytes.at, fed, bytes.len);
 		SAY("MGET foo bar", "*2\r\n$1\r\n1\r\n$1\r\n1\r\n");
@@ -413,7 +413,7 @@ START_TEST(client_list_tells_how_many_are_queued)
 	struct session other;
 	setup(1);
 	ck_assert_ptr_nonnull(strstr(say(d, "CLIENT LIST"), " multi=-1 "));
-	session_open(d->group.members[0], &other, "127.0.0.1:9", "127.0.0.1:2", 1000);
+	session_open(d->group.servers[0], &other, "127.0.0.1:9", "127.0.0.1:2", 1000);
 	say(d, "WATCH a");
 	say(d, "MULTI");
 	say(d, "SET a 1");
@@ -427,7 +427,7 @@ START_TEST(client_list_tells_how_many_are_queued)
 	say(d, "CLIENT LIST");
 	ck_assert_ptr_nonnull(strstr(d->reply, " flags=xd "));
 	ck_assert_ptr_nonnull(strstr(d->reply, " multi=1 "));
-	session_close(d->group.members[0], &other);
+	session_close(d->group.servers[0], &other);
 	teardown();
 }
 END_TEST
@@ -439,7 +439,7 @@ START_TEST(words_are_told_apart_from_what_stands_alone)
 	for (unsigned i = 0; i < sizeof(alone) / sizeof(alone[0]); i++) {
 		struct span name = {(const uint8_t *)alone[i], strlen(alone[i])};
 		struct call call = {.session = &d->session, .argv = &name, .argc = 1};
-		call_identify(d->group.members[0], &call);
+		call_identify(d->group.servers[0], &call);
 		ck_assert(call_stands_alone(&call));
 	}
 	teardown();

@@ -11,7 +11,7 @@ static uint64_t now, ticks_per_unit;
 static struct server *
 server(void)
 {
-	return d->group.members[0];
+	return d->group.servers[0];
 }
 
 static uint64_t

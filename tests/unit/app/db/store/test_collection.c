@@ -141,6 +141,15 @@ put(uint32_t n)
 	*fact = now;
 }
 
+static enum put_result
+remove_by_name(struct allocator *a, struct span name)
+{
+	struct zset_place place;
+	if (!zset_find(&rules, f.c, name, nullptr, &place))
+		return PUT_NEW;
+	return zset_remove_found(a, f.c, name, &place) ? PUT_OLD : PUT_FULL;
+}
+
 static void
 take_out(uint32_t n)
 {
@@ -149,7 +158,7 @@ take_out(uint32_t n)
 	struct tree_cursor where;
 	enum put_result result = PUT_NEW;
 	if (f.c->type == VALUE_ZSET && n % 2 == 0)
-		result = zset_remove(a, &rules, f.c, name_of(n, at));
+		result = remove_by_name(a, name_of(n, at));
 	else if (f.c->type == VALUE_ZSET && zset_seek(&rules, f.c, name_of(n, at), &where))
 		result = zset_remove_at(a, &rules, f.c, &where) ? PUT_OLD : PUT_FULL;
 	else if (f.c->type == VALUE_ZSET)

@@ -135,14 +135,14 @@ open_client(void)
 {
 	fixture = server_fixture_open(1);
 	limited_init(&memory);
-	client = client_open(fixture->group.members[0], &memory.table, (struct conn *)&conn, 0);
+	client = client_open(fixture->group.servers[0], &memory.table, (struct conn *)&conn, 0);
 	ck_assert_ptr_nonnull(client);
 }
 
 static void
 close_client(void)
 {
-	client_free(fixture->group.members[0], client);
+	client_free(fixture->group.servers[0], client);
 	ck_assert_uint_eq(memory.table.used, 0);
 	server_fixture_close(fixture);
 }
@@ -170,7 +170,7 @@ END_TEST
 START_TEST(client_output_buffer_limit_is_the_first_size_that_is_too_much)
 {
 	open_client();
-	server_config(fixture->group.members[0])->client_output_limit = 5000;
+	server_config(fixture->group.servers[0])->client_output_limit = 5000;
 	ck_assert(may_write(4999));
 	ck_assert(!client->beyond_limit);
 	ck_assert(!may_write(5000));
@@ -319,7 +319,7 @@ receive(size_t len, size_t first, size_t piece, struct resp_command *command)
 static struct span
 run_set(const struct resp_command *command)
 {
-	struct server *server = fixture->group.members[0];
+	struct server *server = fixture->group.servers[0];
 	struct resp_writer w = {.sink = &call_nowhere};
 	struct call call = {.session = &client->session, .argv = argv, .argc = command->argc};
 	call_identify(server, &call);
@@ -374,11 +374,11 @@ START_TEST(a_long_argument_counts_for_the_limit_and_is_freed_with_its_client)
 	struct resp_command command;
 	open_client();
 	size_t used = fixture->allocator.used;
-	server_config(fixture->group.members[0])->client_query_buffer_limit = LONG / 2;
+	server_config(fixture->group.servers[0])->client_query_buffer_limit = LONG / 2;
 	ck_assert_int_eq(receive(len, 1448, 1448, &command), RESP_MORE);
 	ck_assert(client->beyond_limit);
 	ck_assert_uint_ge(fixture->allocator.used, used + LONG);
-	client_free(fixture->group.members[0], client);
+	client_free(fixture->group.servers[0], client);
 	ck_assert_uint_eq(fixture->allocator.used, used);
 	server_fixture_close(fixture);
 }
@@ -422,7 +422,7 @@ START_TEST(only_a_cache_receives_into_a_blob_while_memory_is_short)
 		keys.lack = &lack;
 		keys.overdraft = &overdraft;
 		client->session.blob_allocator = &keys;
-		server_config(fixture->group.members[0])->maxmemory_policy = rows[i].policy;
+		server_config(fixture->group.servers[0])->maxmemory_policy = rows[i].policy;
 		ck_assert_int_eq(receive(len, 1448, 1448, &command), RESP_OK);
 		ck_assert((client->session.long_argument != NULL) == rows[i].blob);
 		assert_is_long_value(argv[2]);
@@ -446,7 +446,7 @@ START_TEST(only_a_value_that_will_not_be_read_goes_to_a_blob)
 	for (size_t i = 0; i < sizeof(rows) / sizeof(rows[0]); i++) {
 		struct resp_command command;
 		open_client();
-		fixture->group.members[0]->feed.on = rows[i].feeds;
+		fixture->group.servers[0]->feed.on = rows[i].feeds;
 		ck_assert_int_eq(receive(write_request(rows[i].head, ""), 1448, 1448, &command),
 				 RESP_OK);
 		ck_assert((client->session.long_argument != NULL) == rows[i].blob);

@@ -16,6 +16,7 @@
 #include "proto/base/assert.h"
 #include "proto/bus/codec.h"
 #include "tests/unit/cluster/settings.h"
+#include "tests/unit/cluster/view_check.h"
 
 #define PAIR_NODES   8
 #define PAIR_TIMEOUT 15000
@@ -96,6 +97,15 @@ party_ignore_login(void *owner, struct span user, const struct gate_link *link)
 	(void)owner, (void)user, (void)link;
 }
 
+static inline void
+party_open_gate(struct party *p)
+{
+	p->gate = gate_create(&(struct gate_options){p->c, &p->config, &p->logins, pair_fill,
+						     &p->logins_failed, party_step,
+						     party_ignore_login, p});
+	ASSERT(p->gate != NULL && gate_follow_identity(p->gate));
+}
+
 /* The node is at 10.0.0.number. directives is the text of its configuration file. */
 static inline void
 party_open(struct party *p, uint8_t number, const char *directives)
@@ -114,10 +124,7 @@ party_open(struct party *p, uint8_t number, const char *directives)
 	node_logins_init(&p->logins, &p->users, &catalog);
 	p->c = cluster_format(calloc(1, cluster_size(PAIR_NODES)), PAIR_NODES, &settings, number,
 			      pair.now_ms);
-	p->gate = gate_create(&(struct gate_options){p->c, &p->config, &p->logins, pair_fill,
-						     &p->logins_failed, party_step,
-						     party_ignore_login, p});
-	ASSERT(p->gate != NULL && gate_follow_identity(p->gate));
+	party_open_gate(p);
 }
 
 static inline void
@@ -152,18 +159,24 @@ party_meet(struct party *p, const struct party *other)
 	return p->c->high - 1;
 }
 
-/* d dials the node with this index, and reaches a. The answer has the KNOCK. */
+/* d dials the node with this index at that place, and reaches a. The answer has the KNOCK. */
 static inline struct call_pair
-call_begin(struct party *d, uint32_t node, struct party *a)
+call_at(struct party *d, uint32_t node, struct party *a, struct bus_place dialled)
 {
 	struct call_pair call = {.d = d, .a = a};
-	call.at_d = (struct gate_link){.id = view_new_link(d->c, node), d->place, a->place};
+	call.at_d = (struct gate_link){.id = view_new_link(d->c, node), d->place, dialled};
 	call.at_a = (struct gate_link){.id = 1, a->place, d->place};
 	view_set_out(d->c, node, call.at_d.id);
 	gate_begin_round(d->gate, pair.now_ms);
 	gate_begin_round(a->gate, pair.now_ms);
 	call.answer = gate_on_connect(d->gate, &call.at_d);
 	return call;
+}
+
+static inline struct call_pair
+call_begin(struct party *d, uint32_t node, struct party *a)
+{
+	return call_at(d, node, a, a->place);
 }
 
 /* Returns the frame of the last answer. It points into the gate that has made it. */

@@ -1,5 +1,7 @@
 /* tests/unit/app/node/cluster/test_gate.c - who is admitted to the bus, and what each end reveals
  * before that. */
+#include <limits.h>
+
 #include "app/db/exec/text.h"
 #include "app/node/cluster/refusals.h"
 #include "cluster/membership/forget.h"
@@ -34,7 +36,7 @@ learn_key(struct party *p, struct party *member)
 {
 	uint32_t node = party_learn(p, member);
 	call_prove(p, node, member);
-	ck_assert_int_eq(p->c->nodes[node].credential.state, CREDENTIAL_KEYED);
+	ck_assert_int_eq(p->c->nodes[node].credential.state, CREDENTIAL_DIRECT);
 	return node;
 }
 
@@ -165,10 +167,9 @@ check_other_member_answers(bool is_relayed)
 {
 	open_all(PASSWORD, PASSWORD);
 	uint32_t expected = learn_key(&d, &other), found = learn_key(&d, &a);
+	struct call_pair call = call_at(&d, expected, &a, other.place);
 	if (!is_relayed)
-		a.place = other.place;
-	struct call_pair call = call_begin(&d, expected, &a);
-	call.at_d.peer = other.place;
+		call.at_a.own = other.place;
 	call_to_a(&call, call_reply(&call));
 	ck_assert_int_eq(call_to_d(&call, call_reply(&call)), GATE_FAILED);
 	ck_assert_uint_eq(call.answer.reply.len, 0);
@@ -184,20 +185,152 @@ START_TEST(another_member_gets_no_proof_and_the_address_only_if_it_is_there)
 }
 END_TEST
 
-START_TEST(a_member_becomes_plain_only_by_a_pong_with_its_id)
+START_TEST(a_new_member_becomes_plain_only_by_a_pong_with_its_id)
 {
 	open_all(PASSWORD, PASSWORD);
-	uint32_t node = learn_key(&d, &a);
+	uint32_t node = party_learn(&d, &a);
 	struct call_pair call = call_begin(&d, node, &a);
 	ck_assert_int_eq(call_to_d(&call, party_frame(&a, BUS_PING)), GATE_FAILED);
 	call = call_begin(&d, node, &a);
 	ck_assert_int_eq(call_to_d(&call, party_frame(&other, BUS_PONG)), GATE_FAILED);
-	ck_assert_int_eq(d.c->nodes[node].credential.state, CREDENTIAL_KEYED);
+	ck_assert_int_eq(d.c->nodes[node].credential.state, CREDENTIAL_UNKNOWN);
 	call = call_begin(&d, node, &a);
 	ck_assert_int_eq(call_to_d(&call, party_frame(&a, BUS_PONG)), GATE_CONNECTED);
 	ck_assert_uint_eq(call.answer.reply.len, 0);
 	struct call_pair back = {.d = &a, .a = &d};
 	ck_assert_int_eq(call_to_a(&back, party_frame(&a, BUS_PING)), GATE_PASS);
+	close_all();
+}
+END_TEST
+
+/* d dials a, whose challenge arrives with this length, and with one bit changed unless that is
+ * beyond it. */
+static enum gate_verdict
+try_challenge(uint32_t node, size_t len, unsigned bit)
+{
+	uint8_t payload[BUS_CHALLENGE_MAX];
+	struct call_pair call = call_begin(&d, node, &a);
+	call_to_a(&call, call_reply(&call));
+	struct bus_msg challenge = call_reply(&call);
+	memcpy(payload, challenge.module.payload.at, sizeof(payload));
+	challenge.module.payload = (struct span){payload, len};
+	if (bit < 8 * len)
+		payload[bit / 8] ^= (uint8_t)(1u << bit % 8);
+	call_to_d(&call, challenge);
+	ck_assert((call.answer.reply.len > 0) == (call.answer.verdict == GATE_CONNECTED));
+	return call.answer.verdict;
+}
+
+START_TEST(a_member_that_has_signed_is_recognised_by_nothing_less)
+{
+	open_all(PASSWORD, PASSWORD);
+	uint32_t node = learn_key(&d, &a);
+	const struct credential known = d.c->nodes[node].credential;
+	struct call_pair call = call_begin(&d, node, &a);
+	ck_assert_int_eq(call_to_d(&call, party_frame(&a, BUS_PONG)), GATE_REFUSED);
+	ck_assert_int_eq(try_challenge(node, BUS_CHALLENGE_MIN, UINT_MAX), GATE_REFUSED);
+	view_rename(other.c, 0, &a.c->nodes[0].id);
+	call = call_begin(&d, node, &other);
+	call_to_a(&call, call_reply(&call));
+	ck_assert_int_eq(call_to_d(&call, call_reply(&call)), GATE_REFUSED);
+	ck_assert(!node_has(&d.c->nodes[node], NODE_NOADDR));
+	for (unsigned bit = 0; bit < 8 * BUS_CHALLENGE_MAX; bit += 3)
+		ck_assert_int_ne(try_challenge(node, BUS_CHALLENGE_MAX, bit), GATE_CONNECTED);
+	ck_assert(credential_equal(&d.c->nodes[node].credential, &known));
+	ck_assert_int_eq(try_challenge(node, BUS_CHALLENGE_MAX, UINT_MAX), GATE_CONNECTED);
+	close_all();
+}
+END_TEST
+
+START_TEST(a_challenge_is_good_for_one_link)
+{
+	open_all(PASSWORD, PASSWORD);
+	uint32_t node = learn_key(&d, &a);
+	struct call_pair first = call_begin(&d, node, &a);
+	call_to_a(&first, call_reply(&first));
+	struct bus_msg recorded = call_reply(&first);
+	struct call_pair second = call_begin(&d, node, &a);
+	ck_assert_int_ne(call_to_d(&second, recorded), GATE_CONNECTED);
+	close_all();
+}
+END_TEST
+
+/* d dials the address of other, from where its KNOCK reaches a. */
+static enum gate_verdict
+try_forwarded(uint32_t node, bool is_rewritten)
+{
+	struct call_pair call = call_at(&d, node, &a, other.place);
+	struct bus_msg knock = call_reply(&call);
+	if (is_rewritten)
+		address_text(a.place.address, knock.head.my_ip);
+	call_to_a(&call, knock);
+	return call_to_d(&call, call_reply(&call));
+}
+
+START_TEST(only_a_member_that_was_never_reached_directly_may_be_behind_an_unknown_address)
+{
+	open_all(PASSWORD, PASSWORD);
+	uint32_t node = party_learn(&d, &a);
+	ck_assert_int_eq(try_forwarded(node, false), GATE_CONNECTED);
+	ck_assert_int_eq(d.c->nodes[node].credential.state, CREDENTIAL_SIGNS);
+	call_prove(&d, node, &a);
+	ck_assert_int_eq(try_forwarded(node, false), GATE_REFUSED);
+	ck_assert_int_eq(try_forwarded(node, true), GATE_REFUSED);
+	address_text(other.place.address, a.c->config.ip);
+	ck_assert_int_eq(try_forwarded(node, false), GATE_CONNECTED);
+	close_all();
+}
+END_TEST
+
+START_TEST(a_host_name_that_stays_forwarded_is_believed_and_an_address_is_not)
+{
+	for (unsigned is_name = 0; is_name < 2; is_name++) {
+		open_all(PASSWORD, PASSWORD);
+		uint32_t node = learn_key(&d, &a);
+		if (is_name)
+			snprintf(d.c->nodes[node].ip, BUS_IP_LEN, "a.example");
+		for (uint64_t ms = 0; ms < GATE_STALE_NAME_MS; ms += 1000, pair.now_ms += 1000)
+			ck_assert_int_eq(try_forwarded(node, false), GATE_REFUSED);
+		ck_assert_int_eq(try_forwarded(node, false),
+				 is_name ? GATE_CONNECTED : GATE_REFUSED);
+		close_all();
+	}
+}
+END_TEST
+
+START_TEST(an_open_bus_lets_a_member_lose_its_key)
+{
+	open_all("protected-mode no\n", "protected-mode no\n");
+	uint32_t node = learn_key(&d, &a);
+	struct call_pair call = call_begin(&d, node, &a);
+	ck_assert_int_eq(call_to_d(&call, party_frame(&a, BUS_PONG)), GATE_CONNECTED);
+	ck_assert_int_eq(d.c->nodes[node].credential.state, CREDENTIAL_PLAIN);
+	close_all();
+}
+END_TEST
+
+START_TEST(only_a_member_itself_can_say_that_it_no_longer_signs)
+{
+	open_all(PASSWORD, PASSWORD);
+	uint32_t of_a = learn_key(&d, &a), of_d = party_learn(&a, &d);
+	for (unsigned is_own_word = 0; is_own_word < 2; is_own_word++) {
+		struct call_pair call = call_begin(&a, of_d, &d);
+		struct bus_msg knock = call_reply(&call);
+		knock.head.sender.bytes[strlen("pollis1knock")] = '0';
+		call_to_a(&call, knock);
+		/* A stranger on the path cannot make a sign the changed KNOCK. */
+		if (is_own_word)
+			call.at_d.exchange.knock = knock.head.sender;
+		else
+			a.c->nodes[of_d].flags |= NODE_HANDSHAKE; /* so that it signs at all */
+		ck_assert_int_eq(call_to_d(&call, call_reply(&call)), GATE_CONNECTED);
+		a.c->nodes[of_d].flags &= (uint16_t)~NODE_HANDSHAKE;
+		call_to_a(&call, call_reply(&call));
+		ck_assert_int_eq(try_challenge(of_a, BUS_CHALLENGE_MIN, UINT_MAX),
+				 is_own_word ? GATE_CONNECTED : GATE_REFUSED);
+	}
+	call_prove(&a, of_d, &d);
+	ck_assert_int_eq(try_challenge(of_a, BUS_CHALLENGE_MIN, UINT_MAX), GATE_REFUSED);
 	close_all();
 }
 END_TEST
@@ -265,11 +398,13 @@ START_TEST(a_round_checks_a_limited_number_of_signatures)
 	uint32_t node = party_learn(&d, &a);
 	for (unsigned i = 0; i <= GATE_SIGNATURES_MAX; i++)
 		calls[i] = call_prove(&d, node, &a);
+	gate_begin_round(a.gate, pair.now_ms);
 	for (unsigned i = 0; i < GATE_SIGNATURES_MAX; i++) {
 		ck_assert(!gate_must_wait(a.gate, &calls[i].at_a));
 		call_to_a(&calls[i], party_frame(&d, BUS_PING));
 	}
 	ck_assert(gate_must_wait(a.gate, &calls[GATE_SIGNATURES_MAX].at_a));
+	ck_assert(gate_must_wait(a.gate, &(struct gate_link){.stage = GATE_ACCEPTED}));
 	ck_assert(!gate_must_wait(a.gate, &calls[0].at_a));
 	gate_begin_round(a.gate, pair.now_ms);
 	ck_assert(!gate_must_wait(a.gate, &calls[GATE_SIGNATURES_MAX].at_a));
@@ -332,18 +467,24 @@ END_TEST
 int
 main(void)
 {
-	return RUN_CASES("gate", a_meet_is_admitted_by_a_user_that_may_meet_or_replicate,
-			 protected_mode_admits_loopback,
-			 no_frame_has_an_id_and_only_a_meet_has_the_password,
-			 a_member_is_admitted_once_we_have_its_key,
-			 a_proof_with_any_changed_bit_admits_nobody, a_proof_is_good_for_one_link,
-			 another_member_gets_no_proof_and_the_address_only_if_it_is_there,
-			 a_member_becomes_plain_only_by_a_pong_with_its_id,
-			 a_key_with_a_login_replaces_the_old_one,
-			 a_forgotten_member_is_answered_during_its_ban_but_cannot_return_or_pose,
-			 a_link_of_no_member_does_not_outlast_what_has_admitted_it,
-			 a_round_checks_a_limited_number_of_signatures,
-			 an_address_gets_few_guesses_and_blocks_no_other,
-			 a_refusal_is_logged_after_the_node_timeout_and_then_once_a_minute,
-			 many_addresses_neither_fill_the_log_nor_get_more_guesses);
+	return RUN_CASES(
+		"gate", a_meet_is_admitted_by_a_user_that_may_meet_or_replicate,
+		protected_mode_admits_loopback, no_frame_has_an_id_and_only_a_meet_has_the_password,
+		a_member_is_admitted_once_we_have_its_key,
+		a_proof_with_any_changed_bit_admits_nobody, a_proof_is_good_for_one_link,
+		another_member_gets_no_proof_and_the_address_only_if_it_is_there,
+		a_new_member_becomes_plain_only_by_a_pong_with_its_id,
+		a_member_that_has_signed_is_recognised_by_nothing_less,
+		a_challenge_is_good_for_one_link,
+		only_a_member_that_was_never_reached_directly_may_be_behind_an_unknown_address,
+		a_host_name_that_stays_forwarded_is_believed_and_an_address_is_not,
+		an_open_bus_lets_a_member_lose_its_key,
+		only_a_member_itself_can_say_that_it_no_longer_signs,
+		a_key_with_a_login_replaces_the_old_one,
+		a_forgotten_member_is_answered_during_its_ban_but_cannot_return_or_pose,
+		a_link_of_no_member_does_not_outlast_what_has_admitted_it,
+		a_round_checks_a_limited_number_of_signatures,
+		an_address_gets_few_guesses_and_blocks_no_other,
+		a_refusal_is_logged_after_the_node_timeout_and_then_once_a_minute,
+		many_addresses_neither_fill_the_log_nor_get_more_guesses);
 }

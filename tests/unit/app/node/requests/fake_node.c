@@ -111,27 +111,8 @@ repl_ask_acks(struct repl_lcore *l)
 	node.acks_asked++;
 }
 
-bool
-repl_writes_paused(const struct repl_lcore *l)
-{
-	(void)l;
-	return shared.group.shutting_down;
-}
-
 void
 repl_flush(struct repl_lcore *l)
-{
-	(void)l;
-}
-
-void
-repl_settle(const struct repl_lcore *l)
-{
-	(void)l;
-}
-
-void
-repl_settle_everywhere(const struct repl_lcore *l)
 {
 	(void)l;
 }
@@ -167,6 +148,13 @@ repl_waitaof_is_over(const struct repl_lcore *l, uint64_t offset, bool local, in
 {
 	(void)l, (void)offset, (void)local, (void)replicas;
 	abort();
+}
+
+bool
+recall_takes_connection(struct repl_lcore *l, const struct client *client)
+{
+	(void)l, (void)client;
+	return false;
 }
 
 void
@@ -245,7 +233,7 @@ open_lcore(unsigned self)
 		.now_us = node.now_us,
 		.version = "test",
 		.group = &shared.group,
-		.member = self - 1,
+		.number = self - 1,
 	};
 	const struct serve_options serve = {
 		.stack = &l->stack,
@@ -287,7 +275,7 @@ node_close(void)
 			peer_reset(conn);
 	run();
 	ck_assert_uint_eq(shared.clients, 0);
-	ck_assert_uint_eq(shared.group.paused_members, 0);
+	ck_assert_uint_eq(shared.group.paused_servers, 0);
 	for (unsigned i = 1; i <= count; i++) {
 		messages_free(&node.lcores[i].serve.messages);
 		fake_stack_free(&node.lcores[i].stack);

@@ -167,10 +167,10 @@ START_TEST(a_batch_keeps_its_fence_in_a_handover)
 {
 	begin_batch_before("");
 	node.stream_end = 200;
-	server_group(node.lcores[1].serve.of.server)->shutting_down = true;
+	stops_set(server_group(node.lcores[1].serve.of.server), STOP_SHUTDOWN, true);
 	run();
 	ck_assert_uint_eq(groups_answered_at(100), 2);
-	server_group(node.lcores[1].serve.of.server)->shutting_down = false;
+	stops_set(server_group(node.lcores[1].serve.of.server), STOP_SHUTDOWN, false);
 	close_when_safe();
 }
 END_TEST

@@ -40,13 +40,13 @@ congest_messages(bool on)
 static void
 resume_others(bool on)
 {
-	server_group(node.lcores[1].serve.of.server)->paused_members = on ? 1u << 1 : 0;
+	server_group(node.lcores[1].serve.of.server)->paused_servers = on ? 1u << 1 : 0;
 }
 
 static void
 delay_disk(bool on)
 {
-	node.lcores[1].repl.disk_is_behind = on;
+	stops_set_own(node.lcores[1].serve.of.server, STOP_DISK_BEHIND, on);
 }
 
 static void

@@ -3,6 +3,8 @@
  * hand. */
 #include "app/db/exec/admit/sync_wait.h"
 #include "app/db/exec/locks.h"
+#include "app/db/exec/server_internal.h"
+#include "app/db/store/slot_table.h"
 #include "app/node/requests/admit.h"
 #include "tests/unit/app/node/requests/fake_node.h"
 #include "tests/unit/runner.h"
@@ -24,8 +26,8 @@ static void
 set_closed(uint32_t flags)
 {
 	struct server_group *group = server_group(first_server());
-	sync_wait_restart(group, group->closed ^ flags);
-	group->closed = flags;
+	sync_wait_restart(group, stops_written(group) ^ flags);
+	group->stops = flags;
 }
 
 static void
@@ -63,7 +65,7 @@ START_TEST(each_kind_of_write_waits_and_its_pipeline_goes_on_in_order)
 		/* clang-format on */
 	};
 	for (unsigned i = 0; i < sizeof(cases) / sizeof(cases[0]); i++) {
-		open_closed(GROUP_NO_SYNC_WRITES);
+		open_closed(STOP_NO_SYNC_WRITES);
 		ck_assert_str_eq(ask(two, cases[i][0]), cases[i][1]);
 		ck_assert_str_eq(ask(one, "EXISTS k"), ":0\r\n"); /* it holds no lock */
 		ck_assert_int_eq(info_field("blocked_clients"), 1);
@@ -78,11 +80,11 @@ END_TEST
 
 START_TEST(a_read_goes_on_with_the_lease_while_a_write_still_waits)
 {
-	open_closed(GROUP_NO_SYNC);
+	open_closed(STOP_NO_SYNC);
 	struct conn *reader = connect_to(2);
 	ck_assert_str_eq(ask(two, "INCR k"), "");
 	ck_assert_str_eq(ask(reader, "PING;GET k"), "+PONG\r\n");
-	set_closed(GROUP_NO_SYNC_WRITES);
+	set_closed(STOP_NO_SYNC_WRITES);
 	pass_us(2 * MS);
 	ck_assert_str_eq(peer_read(reader), "$-1\r\n");
 	ck_assert_str_eq(peer_read(two), "");
@@ -97,7 +99,7 @@ START_TEST(a_pipeline_waits_for_one_timeout_and_the_next_outage_for_another)
 {
 	open_closed(0);
 	for (unsigned i = 0; i < 2; i++) {
-		set_closed(GROUP_NO_SYNC_WRITES);
+		set_closed(STOP_NO_SYNC_WRITES);
 		pass_us(2 * NODE_TIMEOUT_US); /* the time counts from the first command */
 		ck_assert_str_eq(ask(two, "INCR k;INCR k;GET k"), "");
 		pass_us(NODE_TIMEOUT_US - MS);
@@ -116,7 +118,7 @@ START_TEST(exec_is_refused_as_when_the_cluster_is_down)
 {
 	open_closed(0);
 	ck_assert_str_eq(ask(two, "MULTI;INCR k"), "+OK\r\n+QUEUED\r\n");
-	set_closed(GROUP_NO_SYNC_WRITES);
+	set_closed(STOP_NO_SYNC_WRITES);
 	ck_assert_str_eq(ask(two, "EXEC;GET k"), "");
 	pass_us(NODE_TIMEOUT_US + MS);
 	ck_assert_str_eq(peer_read(two), REFUSED "$-1\r\n");
@@ -129,7 +131,7 @@ START_TEST(a_command_that_is_queued_for_the_barrier_waits_too)
 	open_closed(0);
 	node.lcores[2].stalled = true;
 	ck_assert_str_eq(ask(one, "FLUSHALL"), "");
-	set_closed(GROUP_NO_SYNC_WRITES);
+	set_closed(STOP_NO_SYNC_WRITES);
 	node.lcores[2].stalled = false;
 	pass_us(2 * MS);
 	ck_assert_str_eq(peer_read(one), "");
@@ -149,7 +151,7 @@ START_TEST(a_flag_that_is_set_after_the_check_refuses_nothing)
 	struct call call = {.session = &client->session, .argv = argv, .argc = 2};
 	call_identify(serve->of.server, &call);
 	ck_assert_int_eq(serve_admit(serve, client, &call), VERDICT_RUN);
-	set_closed(GROUP_NO_SYNC);
+	set_closed(STOP_NO_SYNC);
 	call_execute(serve->of.server, &call, &client->writer);
 	server_unlock(serve->of.server);
 	ck_assert(client_flush(client));
@@ -161,7 +163,7 @@ END_TEST
 
 START_TEST(a_reset_drops_the_command_and_a_fin_does_not)
 {
-	open_closed(GROUP_NO_SYNC_WRITES);
+	open_closed(STOP_NO_SYNC_WRITES);
 	ask(one, "INCR k");
 	ask(two, "INCR k");
 	peer_reset(one);
@@ -183,7 +185,7 @@ START_TEST(no_timeout_begins_before_a_replica_has_applied_a_long_script)
 	node.fences->lease_until_us = UINT64_MAX;
 	node.stream_end = 100;
 	ck_assert_str_eq(ask(one, "INCR k"), "");
-	set_closed(GROUP_NO_SYNC);
+	set_closed(STOP_NO_SYNC);
 	ck_assert_str_eq(ask(two, "GET k"), "");
 	sync_wait_note_script(first_server(), script_us);
 	pass_us(script_us + NODE_TIMEOUT_US - MS);
@@ -199,6 +201,32 @@ START_TEST(no_timeout_begins_before_a_replica_has_applied_a_long_script)
 }
 END_TEST
 
+START_TEST(a_set_waits_while_its_replicas_are_heard_but_only_for_the_node_timeout)
+{
+	static struct slot_table slots;
+	const uint64_t since_us = 1000 * MS, silence_us = 1200 * MS;
+	open_closed(0);
+	struct server *server = first_server();
+	struct server_group *group = server_group(server);
+	struct config *config = &server->config;
+	strcpy(config->replica_set.name, "shop");
+	config->cluster_shard_timeout_ms = 1000;
+	group->slots = &slots;
+	ck_assert_uint_eq(sync_wait_deadline(server, since_us), since_us + silence_us);
+	sync_wait_note_script(server, NODE_TIMEOUT_US / 2); /* it does not hide a silence */
+	ck_assert_uint_eq(sync_wait_deadline(server, since_us), since_us + silence_us);
+	group->sync_waits.busy_us = 0;
+	sync_wait_note_heard(group, since_us + 5000 * MS);
+	sync_wait_note_heard(group, 0);
+	ck_assert_uint_eq(sync_wait_deadline(server, since_us), since_us + 5000 * MS + silence_us);
+	sync_wait_note_heard(group, since_us + NODE_TIMEOUT_US);
+	ck_assert_uint_eq(sync_wait_deadline(server, since_us), since_us + NODE_TIMEOUT_US);
+	group->slots = nullptr;
+	config->replica_set.name[0] = '\0';
+	close_with_nobody_blocked();
+}
+END_TEST
+
 int
 main(void)
 {
@@ -210,5 +238,6 @@ main(void)
 			 a_command_that_is_queued_for_the_barrier_waits_too,
 			 a_flag_that_is_set_after_the_check_refuses_nothing,
 			 a_reset_drops_the_command_and_a_fin_does_not,
+			 a_set_waits_while_its_replicas_are_heard_but_only_for_the_node_timeout,
 			 no_timeout_begins_before_a_replica_has_applied_a_long_script);
 }

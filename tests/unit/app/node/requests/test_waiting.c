@@ -387,20 +387,18 @@ END_TEST
 static void
 set_undecided(bool undecided)
 {
-	struct repl *repl = node.lcores[1].repl.node;
-	repl->owes_history = undecided;
-	repl->group->closed = undecided ? GROUP_UNDECIDED : 0;
-	node.lcores[1].repl.awaits_role = node.lcores[2].repl.awaits_role = undecided;
+	stops_set(node.lcores[1].repl.node->group, STOP_OWES_HISTORY, undecided);
 }
 
 START_TEST(a_write_without_keys_waits_briefly_for_the_role_after_a_restart)
 {
 	open_clients();
 	set_undecided(true);
-	node.lcores[1].repl.node->facts->role_awaited_until_us = node.now_us + 1500 * MS;
+	stops_set_own(node.lcores[1].serve.of.server, STOP_AWAITS_SUCCESSOR, true);
 	ck_assert_str_eq(ask(one, "PUBLISH c m;FUNCTION FLUSH"), ":0\r\n");
 	sleep_us(1499 * MS);
 	ck_assert_str_eq(ask(one, "PING"), "");
+	stops_set_own(node.lcores[1].serve.of.server, STOP_AWAITS_SUCCESSOR, false);
 	sleep_us(2 * MS);
 	ck_assert_ptr_nonnull(strstr(ask(one, "PING"), "-CLUSTERDOWN This node has restarted"));
 	close_with_nobody_blocked();

@@ -142,14 +142,17 @@ START_TEST(during_a_slow_command_a_primary_names_itself_while_its_beats_are_echo
 		facts.sync.holds_lease = true;
 		c->detector.watches[1] =
 			(struct replica_watch){.replica = 2, .echoed = {1, facts.now_ms, 1000}};
+		facts.sync.starves = true; /* its replicas are busy */
+		c->recovery.starving_ms = facts.now_ms;
+		c->now_ms = facts.now_ms + c->config.node_timeout_ms - 1;
 		facts.now_ms += 874;
 		ck_assert_str_eq(look(), "10.0.0.0");
 		facts.now_ms += fault == 0;
 		facts.sync.holds_lease = fault != 1; /* it hands over */
-		facts.sync.starves = fault == 2;
+		c->now_ms += fault == 2;
 		c->consent.leads = fault != 3;
 		c->detector.watches[1].replica = fault == 4 ? add_node(3) : 2;
-		c->detector.watches[1].echoed.term = fault != 5;
+		c->detector.watches[1].echoed.series = fault != 5;
 		ck_assert_msg(look()[0] == '\0', "fault %u", fault);
 	}
 }
@@ -159,8 +162,8 @@ START_TEST(during_a_slow_command_a_replica_names_the_primary_whose_beats_it_hear
 	for (unsigned fault = 0; fault < 5; fault++) {
 		fresh(1);
 		facts.now_ms += 7000;
-		c->detector.suspicion =
-			(struct suspicion){.term = 1, .timeout_ms = 1000, .heard_ms = facts.now_ms};
+		c->detector.suspicion = (struct suspicion){
+			.series = 1, .timeout_ms = 1000, .heard_ms = facts.now_ms};
 		facts.now_ms += 874;
 		c->nodes[1].ping_sent_ms = facts.now_ms - 7000;
 		ck_assert_str_eq(look(), "10.0.0.1");
@@ -217,8 +220,11 @@ START_TEST(a_replica_that_is_silent_or_outside_the_set_is_down)
 			fault != 3 ? facts.sync.roster.set
 				   : sync_set_without(&facts.sync.roster.set, &c->nodes[1].id);
 		look();
-		ck_assert_str_eq(events,
-				 "+sdown slave 10.0.0.1:6379 10.0.0.1 6379 @ shop 10.0.0.0 6379\n");
+		const char *both =
+			"+sdown sentinel bbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbb 10.0.0.1 "
+			"26379 @ shop 10.0.0.0 6379\n"
+			"+sdown slave 10.0.0.1:6379 10.0.0.1 6379 @ shop 10.0.0.0 6379\n";
+		ck_assert_str_eq(events, fault != 3 ? both : strchr(both, '\n') + 1);
 		ck_assert_uint_eq(view.successor, 2);
 	}
 }

@@ -18,8 +18,8 @@ server_fixture_with_clock(unsigned members)
 {
 	struct server_fixture *d = server_fixture_open(members);
 	for (unsigned i = 0; i < members; i++) {
-		d->group.members[i]->hooks.process.ticks = look;
-		d->group.members[i]->hooks.process.ticks_per_us = 1000;
+		d->group.servers[i]->hooks.process.ticks = look;
+		d->group.servers[i]->hooks.process.ticks_per_us = 1000;
 	}
 	return d;
 }

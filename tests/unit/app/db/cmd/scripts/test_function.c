@@ -32,7 +32,7 @@ restore(struct server_fixture *d, size_t len)
 static uint64_t
 changes(const struct server_fixture *d)
 {
-	return keyspace_counters(d->group.members[0]->keys)->changes;
+	return keyspace_counters(d->group.servers[0]->keys)->changes;
 }
 
 START_TEST(each_change_of_libraries_counts_for_save_points)
@@ -84,7 +84,7 @@ START_TEST(a_library_has_less_than_500_ms_to_load)
 				    SPAN(LIBRARY " for i = 1, 1e6 do end")};
 	for (load_takes_us = 499999; load_takes_us <= 500000; load_takes_us++) {
 		struct server_fixture *d = server_fixture_open(1);
-		loader = d->group.members[0];
+		loader = d->group.servers[0];
 		loader->hooks.process.ticks = ticks_of_a_load;
 		loader->hooks.process.ticks_per_us = 1;
 		const char *reply = say_words(d, argv, 3);

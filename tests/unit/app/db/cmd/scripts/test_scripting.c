@@ -31,7 +31,7 @@ static const char *
 fed(struct server_fixture *d)
 {
 	static char text[4096];
-	struct span bytes = feed_take(d->group.members[0]);
+	struct span bytes = feed_take(d->group.servers[0]);
 	size_t len = 0;
 	for (size_t i = 0; i < bytes.len; i++)
 		if (bytes.at[i] != '\r')
@@ -44,7 +44,7 @@ fed(struct server_fixture *d)
 START_TEST(several_effects_are_one_transaction)
 {
 	struct server_fixture *d = server_fixture_open(1);
-	d->group.members[0]->feed.on = true;
+	d->group.servers[0]->feed.on = true;
 	eval(d, "redis.call('set', 'a', 1)", NULL);
 	ck_assert_str_eq(fed(d), "*3 $3 set $1 a $1 1 ");
 	eval(d, "redis.call('set', 'a', 1) redis.call('get', 'a') redis.call('incr', 'a')", NULL);
@@ -71,7 +71,7 @@ identified(struct server_fixture *d, const char *words)
 		argv[call.argc] = (struct span){(const uint8_t *)at, strcspn(at, " ")};
 		at += argv[call.argc++].len;
 	}
-	call_identify(d->group.members[0], &call);
+	call_identify(d->group.servers[0], &call);
 	return call;
 }
 
@@ -85,7 +85,7 @@ START_TEST(undeclared_keys_are_reached)
 	for (unsigned run = 1; run < 6; run++) {
 		ck_assert_uint_eq(identified(d, words).route, ROUTE_HERE);
 		ck_assert_str_eq(say(d, words), run < 3 ? ":0\r\n" : ":1\r\n");
-		ck_assert(!d->group.members[0]->acting);
+		ck_assert(!d->group.servers[0]->acting);
 	}
 	server_fixture_close(d);
 }
@@ -106,7 +106,7 @@ START_TEST(what_came_before_a_script_is_fed_before_it_stops_others)
 	static const char *const keys[] = {KEY_0, NULL};
 	const char *script = "if redis.call('incr', KEYS[1]) == 1 then "
 			     "redis.call('keys', 'x') redis.call('set', '" KEY_1 "', 'y') end";
-	struct server *server = d->group.members[0];
+	struct server *server = d->group.servers[0];
 	server->feed.on = true;
 	server->hooks.lcore.stop_others = note_fed;
 	server->hooks.lcore.owner = d;
@@ -174,7 +174,7 @@ END_TEST
 START_TEST(one_script_at_a_time_may_use_undeclared_keys)
 {
 	struct server_fixture *d = server_fixture_open(3);
-	struct server **members = d->group.members;
+	struct server **members = d->group.servers;
 	struct call call = identified(d, BY_ARGUMENT KEY_1 " " KEY_2);
 	ck_assert(call_lock(members[1], &call, false));
 	call = identified(d, BY_ARGUMENT KEY_2 " " KEY_1);
@@ -209,7 +209,7 @@ START_TEST(key_that_is_being_moved_is_not_changed_from_another_member)
 	struct server_fixture *d = server_fixture_open(3);
 	const struct span key = SPAN(KEY_2);
 	say(d, "SET " KEY_2 " 5");
-	struct transfer *t = begin_moving(d->group.members[2], &key);
+	struct transfer *t = begin_moving(d->group.servers[2], &key);
 	ck_assert_ptr_nonnull(strstr(say(d, BY_ARGUMENT KEY_1 " " KEY_2), "-TRYAGAIN "));
 	transfer_free(t);
 	ck_assert_str_eq(say(d, BY_ARGUMENT KEY_1 " " KEY_2), ":6\r\n");
@@ -284,7 +284,7 @@ END_TEST
 static void
 expect_refusal(struct server_fixture *d, const char *script, enum refusal refusal)
 {
-	const _Atomic uint64_t *counter = &d->group.members[0]->refusals.refused[refusal];
+	const _Atomic uint64_t *counter = &d->group.servers[0]->refusals.refused[refusal];
 	uint64_t before = *counter;
 	const char *reply = eval(d, script, NULL);
 	ck_assert_msg(reply[0] == '-' && *counter == before + 1, "%s: %s", script, reply);
@@ -293,7 +293,7 @@ expect_refusal(struct server_fixture *d, const char *script, enum refusal refusa
 START_TEST(each_refusal_of_a_call_has_its_counter)
 {
 	struct server_fixture *d = server_fixture_open(1);
-	struct server *server = d->group.members[0];
+	struct server *server = d->group.servers[0];
 	expect_refusal(d, "redis.call('nope')", REFUSAL_UNKNOWN_COMMAND);
 	expect_refusal(d, "redis.call('get')", REFUSAL_ARITY);
 	expect_refusal(d, "redis.call('watch', 'a')", REFUSAL_SCRIPT_NOT_ALLOWED);
@@ -391,22 +391,22 @@ talk_meanwhile(void *owner, bool busy)
 	argv[0] = (struct span){(const uint8_t *)said, strcspn(said, " ")};
 	if (space != NULL)
 		argv[call.argc++] = span_of(space + 1);
-	call_identify(talking->group.members[0], &call);
-	call_execute(talking->group.members[0], &call, &w);
+	call_identify(talking->group.servers[0], &call);
+	call_execute(talking->group.servers[0], &call, &w);
 	*w.at = '\0';
 	if (strstr(said, "kill") == NULL || heard[0] == '-') /* it would run for ever */
-		talking->group.members[0]->scripting->state |= SCRIPT_HAS_TO_END;
+		talking->group.servers[0]->scripting->state |= SCRIPT_HAS_TO_END;
 }
 
 /* From now on scripts run for long, and the other client says these words meanwhile. */
 static void
 make_scripts_long(struct server_fixture *d, const char *words)
 {
-	struct server_hooks *hooks = &d->group.members[0]->hooks;
+	struct server_hooks *hooks = &d->group.servers[0]->hooks;
 	hooks->process.ticks = fake_ticks;
 	hooks->process.ticks_per_us = 1;
 	hooks->lcore.process_events = talk_meanwhile;
-	d->group.members[0]->config.busy_reply_threshold_ms = 5;
+	d->group.servers[0]->config.busy_reply_threshold_ms = 5;
 	talking = d;
 	said = words;
 }
@@ -422,7 +422,7 @@ START_TEST(long_script_is_told_to_others_and_can_be_killed)
 {
 	static const char killed[] = "-ERR Script killed by user with SCRIPT KILL... script: ";
 	struct server_fixture *d = server_fixture_open(1);
-	session_open(d->group.members[0], &other, "127.0.0.1:3", "127.0.0.1:2", 1000);
+	session_open(d->group.servers[0], &other, "127.0.0.1:3", "127.0.0.1:2", 1000);
 	const char *endless = "while true do pcall(function() while true do end end) end";
 	run_long(d, endless, "PING");
 	ck_assert_str_eq(heard, "-BUSY Redis is busy running a script. You can only call SCRIPT "
@@ -438,7 +438,7 @@ START_TEST(long_script_is_told_to_others_and_can_be_killed)
 	}
 	ck_assert_str_eq(say(d, "PING"), "+PONG\r\n");
 	ck_assert_ptr_nonnull(strstr(say(d, "SCRIPT KILL"), "-NOTBUSY "));
-	session_close(d->group.members[0], &other);
+	session_close(d->group.servers[0], &other);
 	server_fixture_close(d);
 }
 END_TEST
@@ -448,7 +448,7 @@ START_TEST(times_that_a_long_script_sets_count_from_its_start)
 {
 	struct server_fixture *d = server_fixture_open(1);
 	make_scripts_long(d, "PING");
-	d->group.members[0]->hooks.lcore.wall_us = fake_wall_us;
+	d->group.servers[0]->hooks.lcore.wall_us = fake_wall_us;
 	ck_assert_str_eq(eval(d,
 			      "redis.call('set', 'a', 1, 'px', 5000)"
 			      "redis.call('set', 'b', 1, 'px', 5000)"
@@ -488,8 +488,8 @@ START_TEST(wait_for_other_members_is_not_the_scripts_own_time)
 {
 	static const char *const keys[] = {KEY_0, NULL};
 	struct server_fixture *d = server_fixture_open(3);
-	struct server_hooks *hooks = &d->group.members[0]->hooks;
-	session_open(d->group.members[0], &other, "127.0.0.1:3", "127.0.0.1:2", 1000);
+	struct server_hooks *hooks = &d->group.servers[0]->hooks;
+	session_open(d->group.servers[0], &other, "127.0.0.1:3", "127.0.0.1:2", 1000);
 	make_scripts_long(d, "PING");
 	hooks->process.ticks = read_still_ticks;
 	hooks->lcore.wall_us = fake_wall_us;
@@ -505,7 +505,7 @@ START_TEST(wait_for_other_members_is_not_the_scripts_own_time)
 			      keys),
 			 wanted);
 	ck_assert_str_eq(heard, "");
-	session_close(d->group.members[0], &other);
+	session_close(d->group.servers[0], &other);
 	server_fixture_close(d);
 }
 END_TEST
@@ -514,7 +514,7 @@ START_TEST(long_function_is_shown_whatever_its_name)
 {
 	static char name[3 * SCRIPT_NOTE_MAX], text[sizeof(name) + 128];
 	struct server_fixture *d = server_fixture_open(1);
-	session_open(d->group.members[0], &other, "127.0.0.1:3", "127.0.0.1:2", 1000);
+	session_open(d->group.servers[0], &other, "127.0.0.1:3", "127.0.0.1:2", 1000);
 	memset(name, 'f', sizeof(name) - 1);
 	snprintf(text, sizeof(text),
 		 "#!lua name=l\nredis.register_function('%s', function() while 1 do end end)",
@@ -526,7 +526,7 @@ START_TEST(long_function_is_shown_whatever_its_name)
 	make_scripts_long(d, "FUNCTION stats");
 	say_words(d, call, 3);
 	ck_assert_msg(strncmp(heard, shown, strlen(shown)) == 0, "%.*s", (int)sizeof(heard), heard);
-	session_close(d->group.members[0], &other);
+	session_close(d->group.servers[0], &other);
 	server_fixture_close(d);
 }
 END_TEST
@@ -535,7 +535,7 @@ END_TEST
 START_TEST(call_that_would_wait_for_a_script_is_refused_as_any_other)
 {
 	struct server_fixture *d = server_fixture_open(1);
-	struct server *server = d->group.members[0];
+	struct server *server = d->group.servers[0];
 	struct span argv[] = {SPAN("GET"), SPAN("a")};
 	struct call call = {.session = &d->session, .argv = argv, .argc = 2};
 	static const char *const before[] = {"PING", "CLIENT REPLY SKIP", "PING"};
@@ -562,15 +562,15 @@ END_TEST
 START_TEST(script_that_has_written_is_not_killed)
 {
 	struct server_fixture *d = server_fixture_open(1);
-	session_open(d->group.members[0], &other, "127.0.0.1:3", "127.0.0.1:2", 1000);
-	d->group.members[0]->feed.on = true;
+	session_open(d->group.servers[0], &other, "127.0.0.1:3", "127.0.0.1:2", 1000);
+	d->group.servers[0]->feed.on = true;
 	static const char *const kills[] = {"SCRIPT kill", "FUNCTION kill"};
 	for (size_t i = 0; i < 2; i++) {
 		run_long(d, "redis.call('set', 'a', 1) while true do end", kills[i]);
 		ck_assert_msg(strstr(heard, "-UNKILLABLE ") == heard, "%s: %s", kills[i], heard);
 	}
 	ck_assert_str_eq(fed(d), ""); /* it was ended as SHUTDOWN NOSAVE does it */
-	session_close(d->group.members[0], &other);
+	session_close(d->group.servers[0], &other);
 	server_fixture_close(d);
 }
 END_TEST
@@ -586,7 +586,7 @@ save_begins(void *replication, enum save_how how, bool *later)
 START_TEST(flush_in_a_script_does_not_wait_for_the_file)
 {
 	struct server_fixture *d = server_fixture_open(1);
-	d->group.members[0]->hooks.persist.save = save_begins;
+	d->group.servers[0]->hooks.persist.save = save_begins;
 	ck_assert_str_eq(eval(d, "return redis.call('flushall')", NULL), "+OK\r\n");
 	ck_assert_uint_eq(d->session.wait, WAIT_NONE);
 	server_fixture_close(d);
@@ -607,7 +607,7 @@ kill_when_told(void *owner, unsigned level, struct span line)
 START_TEST(script_that_was_killed_unawares_does_not_write)
 {
 	struct server_fixture *d = server_fixture_open(1);
-	struct server *server = d->group.members[0];
+	struct server *server = d->group.servers[0];
 	session_open(server, &other, "127.0.0.1:3", "127.0.0.1:2", 1000);
 	make_scripts_long(d, "SCRIPT kill");
 	server->hooks.lcore.process_events = default_events;
@@ -627,7 +627,7 @@ END_TEST
 START_TEST(script_without_the_lock_does_not_reach_another_slot)
 {
 	struct server_fixture *d = server_fixture_open(3);
-	struct server *server = d->group.members[0];
+	struct server *server = d->group.servers[0];
 	uint8_t reply[2 * RESP_ROOM_MAX];
 	struct resp_writer w = {.at = reply, .end = reply + sizeof(reply), .sink = &call_nowhere};
 	struct call call = identified(d, BY_ARGUMENT KEY_0 " " KEY_1);

@@ -217,7 +217,7 @@ check_fed(struct server_fixture *d, const char *words, const char *expected)
 	char told[1024];
 	size_t len = 0;
 	say(d, words);
-	struct span fed = feed_take(d->group.members[0]);
+	struct span fed = feed_take(d->group.servers[0]);
 	told[0] = '\0';
 	for (const uint8_t *at = fed.at, *end = fed.at + fed.len; at < end;) {
 		const uint8_t *stop = memchr(at, '\r', (size_t)(end - at));
@@ -233,13 +233,13 @@ check_fed(struct server_fixture *d, const char *words, const char *expected)
 START_TEST(replicas_are_told_values_in_old_words_and_times_apart)
 {
 	struct server_fixture *d = server_fixture_open(1);
-	d->group.members[0]->feed.on = true;
+	d->group.servers[0]->feed.on = true;
 	d->group.replicas_lacking[NEWER_FIELD_TIMES] = 1;
 	for (size_t i = 0; i < sizeof(feeds) / sizeof(feeds[0]); i++)
 		check_fed(d, feeds[i].words, feeds[i].fed);
 	say(d, "HSETEX h PX 5 FIELDS 2 a 1 b 2");
 	say(d, "HSET h c 3");
-	feed_take(d->group.members[0]);
+	feed_take(d->group.servers[0]);
 	d->unix_ms += 5;
 	check_fed(d, "HSET h a 2", "HDEL h a HSET h a 2");
 	check_fed(d, "HGET h b", "");
@@ -268,15 +268,15 @@ tick(struct server_fixture *d, uint64_t ms)
 	for (; ms > 0; ms--) {
 		d->unix_ms++;
 		d->now_us += 1000;
-		server_set_time(d->group.members[0], d->unix_ms, d->now_us);
-		server_tick(d->group.members[0], 1000);
+		server_set_time(d->group.servers[0], d->unix_ms, d->now_us);
+		server_tick(d->group.servers[0], 1000);
 	}
 }
 
 START_TEST(fields_go_when_their_time_is_over_and_the_last_takes_the_key)
 {
 	struct server_fixture *d = server_fixture_open(1);
-	struct server *server = d->group.members[0];
+	struct server *server = d->group.servers[0];
 	char words[64];
 	server->feed.on = true;
 	say(d, "HSETEX h PX 50 FIELDS 2 a 1 b 2");

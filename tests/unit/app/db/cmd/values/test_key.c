@@ -193,7 +193,7 @@ END_TEST
 static void
 assert_fed(struct server_fixture *d, const char *command, const char *expected)
 {
-	struct server *server = d->group.members[0];
+	struct server *server = d->group.servers[0];
 	say(d, command);
 	struct span fed = feed_take(server);
 	ck_assert_msg(fed.len == strlen(expected) &&
@@ -204,7 +204,7 @@ assert_fed(struct server_fixture *d, const char *command, const char *expected)
 START_TEST(replicas_are_told_what_changed_and_nothing_else)
 {
 	struct server_fixture *d = server_fixture_open(1);
-	d->group.members[0]->feed.on = true;
+	d->group.servers[0]->feed.on = true;
 	assert_fed(d, "SETBIT b 1 1", "*4\r\n$6\r\nSETBIT\r\n$1\r\nb\r\n$1\r\n1\r\n$1\r\n1\r\n");
 	assert_fed(d, "GETBIT b 1", "");
 	assert_fed(d, "COPY nosuch c", "");
@@ -216,7 +216,7 @@ START_TEST(replicas_are_told_what_changed_and_nothing_else)
 	say(d, "DUMP p");
 	uint8_t bytes[64];
 	struct span restore[4] = {SPAN("RESTORE"), SPAN("r"), SPAN("500"), payload_of(d, bytes)};
-	feed_take(d->group.members[0]);
+	feed_take(d->group.servers[0]);
 	say_words(d, restore, 4);
 	assert_fed(
 		d, "PING",

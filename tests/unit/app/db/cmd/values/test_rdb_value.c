@@ -19,7 +19,7 @@ static const struct collection_rules *rules; /* of the desk's values */
 static const struct entry *
 entry_of(const struct server_fixture *d, const char *name)
 {
-	struct keyspace *keys = d->group.members[0]->keys;
+	struct keyspace *keys = d->group.servers[0]->keys;
 	struct key key;
 	keyspace_key(keys, (struct span){(const uint8_t *)name, strlen(name)}, &key);
 	return keyspace_find(keys, &key, 0);
@@ -80,7 +80,7 @@ START_TEST(pieces_of_any_size_are_the_whole)
 	say(d, "SADD numbers 1 2 3 400");
 	say(d, "HSET hash field value 1 2  3");
 	say(d, "HSETEX timed PXAT 4102444800000 FIELDS 2 field value 1 2");
-	rules = &d->group.members[0]->rules;
+	rules = &d->group.servers[0]->rules;
 	say(d, "ZADD zset 1 a -1.5 b inf c");
 	for (int i = 0; i < 200; i++) {
 		snprintf(text, sizeof(text), "RPUSH list %0*d", 1 + i * 3, i);
@@ -138,7 +138,7 @@ expiry_of(const struct rdb_item *item)
 static void
 put_value(struct server_fixture *d, struct rdb_value *value, const struct rdb_item *item)
 {
-	struct keyspace *keys = d->group.members[0]->keys;
+	struct keyspace *keys = d->group.servers[0]->keys;
 	struct key key;
 	keyspace_key(keys, item->key, &key);
 	struct collection *c;
@@ -152,7 +152,7 @@ static void
 take_event(struct server_fixture *d, struct rdb_value *value, enum rdb_event event,
 	   const struct rdb_item *item)
 {
-	struct server *server = d->group.members[0];
+	struct server *server = d->group.servers[0];
 	struct key key;
 	if (event == RDB_STRING && item->type == RDB_TYPE_STRING) {
 		keyspace_key(server->keys, item->key, &key);

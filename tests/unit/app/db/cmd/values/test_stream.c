@@ -128,7 +128,7 @@ use(struct server_fixture *d)
 					    "XGROUP DESTROY s g1"};
 	for (size_t i = 0; i < sizeof(calls) / sizeof(calls[0]); i++)
 		say(d, calls[i]);
-	keyspace_check(d->group.members[0]->keys);
+	keyspace_check(d->group.servers[0]->keys);
 }
 
 /* The footer says that all is well. False: it was refused. */
@@ -200,7 +200,7 @@ END_TEST
 static uint64_t
 changes_by(struct server_fixture *d, const char *line)
 {
-	const struct keyspace *keys = d->group.members[0]->keys;
+	const struct keyspace *keys = d->group.servers[0]->keys;
 	uint64_t before = keyspace_counters(keys)->changes;
 	ck_assert_msg(say(d, line)[0] != '-', "%s: %s", line, d->reply);
 	return keyspace_counters(keys)->changes - before;
@@ -233,7 +233,7 @@ alloc_or_refuse(struct allocator *a, size_t size)
 static void
 replicate(struct server_fixture *primary, struct server_fixture *replica)
 {
-	struct span fed = feed_take(primary->group.members[0]), argv[SERVER_FIXTURE_WORDS_MAX];
+	struct span fed = feed_take(primary->group.servers[0]), argv[SERVER_FIXTURE_WORDS_MAX];
 	char *at = (char *)(uintptr_t)fed.at;
 	for (const char *end = at + fed.len; at < end;) {
 		uint32_t argc = (uint32_t)strtoul(at + 1, &at, 10);
@@ -261,7 +261,7 @@ run_with_refusal(const char *line, int nth)
 					     "XREADGROUP GROUP g amy COUNT 2 STREAMS s >",
 					     "XDEL s 1"};
 	struct server_fixture *d = server_fixture_open(1), *replica = server_fixture_open(1);
-	struct server *server = d->group.members[0];
+	struct server *server = d->group.servers[0];
 	struct key key;
 	server->feed.on = true;
 	for (size_t i = 0; i < sizeof(before) / sizeof(before[0]); i++)
@@ -329,7 +329,7 @@ START_TEST(trimming_of_many_nodes_counts_their_live_entries)
 	ck_assert_str_eq(say(d, "XTRIM s MINID 46005"), ":16003\r\n");
 	ck_assert_str_eq(say(d, "XTRIM s MAXLEN ~ 25000 LIMIT 0"), ":28986\r\n");
 	ck_assert_str_eq(say(d, "XTRIM s MINID 95001"), ":20010\r\n");
-	keyspace_check(d->group.members[0]->keys);
+	keyspace_check(d->group.servers[0]->keys);
 	server_fixture_close(d);
 }
 END_TEST
@@ -339,7 +339,7 @@ START_TEST(a_step_frees_a_small_part_of_a_deleted_stream)
 	struct server_fixture *d = open_long_stream();
 	unsigned steps = 1;
 	say(d, "DEL s");
-	while (!keyspace_release_some(d->group.members[0]->keys, 128))
+	while (!keyspace_release_some(d->group.servers[0]->keys, 128))
 		steps++;
 	ck_assert_uint_ge(steps, 5);
 	server_fixture_close(d);

@@ -34,14 +34,14 @@ setup(void)
 		value[i] = (char)(i * 7919 >> 3);
 	struct span set[3] = {SPAN("SET"), SPAN("long"), {(const uint8_t *)value, LONG}};
 	say_words(source, set, 3);
-	source->group.members[0]->feed.on = true;
+	source->group.servers[0]->feed.on = true;
 	sent = answered = 0;
 }
 
 static void
 teardown(void)
 {
-	feed_free(source->group.members[0]);
+	feed_free(source->group.servers[0]);
 	server_fixture_close(source);
 	server_fixture_close(target);
 }
@@ -56,8 +56,17 @@ order_of_all(void)
 static struct transfer *
 create(const struct transfer_order *order)
 {
-	struct transfer *t = transfer_create(source->group.members[0], order);
+	struct transfer *t = transfer_create(source->group.servers[0], order);
 	ck_assert_ptr_nonnull(t);
+	return t;
+}
+
+/* Returns a transfer whose connection has the database already. */
+static struct transfer *
+create_selected(const struct transfer_order *order)
+{
+	struct transfer *t = create(order);
+	transfer_begin(t, order->db);
 	return t;
 }
 
@@ -126,7 +135,7 @@ static const char *
 fed(void)
 {
 	static char text[512];
-	struct span feed = feed_take(source->group.members[0]);
+	struct span feed = feed_take(source->group.servers[0]);
 	ck_assert_uint_lt(feed.len, sizeof(text));
 	if (feed.len > 0)
 		memcpy(text, feed.at, feed.len);
@@ -142,6 +151,11 @@ START_TEST(all_keys_move_whatever_the_room_and_the_cuts)
 		struct transfer_order order = order_of_all();
 		struct transfer *t = create(&order);
 		ck_assert_uint_eq(transfer_found(t), 3);
+		write_all(t, rooms[r]);
+		run_target();
+		ck_assert(read_answers(t, answers, rooms[r])); /* SELECT */
+		ck_assert(!transfer_is_sent(t) && !transfer_is_answered(t));
+		sent = answered = 0;
 		write_all(t, rooms[r]);
 		run_target();
 		ck_assert(!transfer_is_answered(t));
@@ -164,30 +178,45 @@ START_TEST(all_keys_move_whatever_the_room_and_the_cuts)
 }
 END_TEST
 
-START_TEST(the_greeting_comes_first_and_its_refusal_acknowledges_nothing)
+/* transfer.h "Greeting first" */
+START_TEST(no_key_is_sent_before_the_greeting_is_accepted)
 {
-	setup();
-	struct transfer_order order = order_of_all();
-	order.user = SPAN("me");
-	order.password = SPAN("secret");
-	order.replace = true;
-	order.db = 3;
-	order.count = 1;
-	struct transfer *t = create(&order);
-	write_all(t, 512);
 	static const char greeting[] =
-		"*3\r\n$4\r\nAUTH\r\n$2\r\nme\r\n$6\r\nsecret\r\n*2\r\n$6\r\nSELECT\r\n$1\r\n3\r\n"
-		"*5\r\n$7\r\nRESTORE\r\n$1\r\na\r\n$1\r\n0\r\n$14\r\n";
-	ck_assert_uint_gt(sent, sizeof(greeting));
-	ck_assert_int_eq(memcmp(bytes, greeting, sizeof(greeting) - 1), 0);
-	ck_assert_int_eq(memcmp(bytes + sent - 13, "$7\r\nREPLACE\r\n", 13), 0);
-	ck_assert(read_answers(t, "-WRONGPASS no\r\n+OK\r\n+OK\r\n", 3));
-	ck_assert(transfer_is_answered(t) && transfer_settle(t, 1));
-	ck_assert_str_eq(finish(t, transfer_result(t)),
-			 "-ERR Target instance replied with error: WRONGPASS no\r\n");
-	ck_assert_str_eq(say(source, "EXISTS a"), ":1\r\n");
-	ck_assert_str_eq(fed(), "");
-	teardown();
+		"*3\r\n$4\r\nAUTH\r\n$2\r\nme\r\n$6\r\nsecret\r\n*2\r\n$6\r\nSELECT\r\n$1\r\n3\r\n";
+	static const char restore[] = "*5\r\n$7\r\nRESTORE\r\n$1\r\na\r\n$1\r\n0\r\n$14\r\n";
+	static const char *const words[] = {"+OK\r\n", "-ERR no\r\n"};
+	for (unsigned refuses = 0; refuses < 4; refuses++) { /* bit 0: AUTH; bit 1: SELECT */
+		setup();
+		struct transfer_order order = order_of_all();
+		order.user = SPAN("me");
+		order.password = SPAN("secret");
+		order.replace = true;
+		order.db = 3;
+		order.count = 1;
+		struct transfer *t = create(&order);
+		for (unsigned i = 0; i < 2; i++) {
+			write_all(t, 512);
+			ck_assert_uint_eq(sent, sizeof(greeting) - 1);
+			ck_assert_mem_eq(bytes, greeting, sent);
+			ck_assert(!transfer_is_answered(t));
+			ck_assert(read_answers(t, words[refuses >> i & 1], 3));
+		}
+		sent = 0;
+		write_all(t, 512);
+		ck_assert_int_eq(sent == 0, refuses != 0);
+		if (!refuses) {
+			ck_assert_mem_eq(bytes, restore, sizeof(restore) - 1);
+			ck_assert_mem_eq(bytes + sent - 13, "$7\r\nREPLACE\r\n", 13);
+			ck_assert(read_answers(t, "+OK\r\n", 3));
+		}
+		ck_assert(transfer_is_answered(t) && transfer_settle(t, 1));
+		ck_assert_str_eq(finish(t, transfer_result(t)),
+				 refuses ? "-ERR Target instance replied with error: ERR no\r\n"
+					 : "+OK\r\n");
+		ck_assert_str_eq(say(source, "EXISTS a"), refuses ? ":1\r\n" : ":0\r\n");
+		ck_assert_int_eq(fed()[0] == '\0', refuses != 0);
+		teardown();
+	}
 }
 END_TEST
 
@@ -200,10 +229,11 @@ START_TEST(a_connection_that_has_the_database_is_not_asked_to_select)
 	struct transfer *t = create(&order);
 	transfer_begin(t, 0);
 	write_all(t, 512);
+	ck_assert(!transfer_has_answers(t) && read_answers(t, "+OK\r\n", 10));
+	write_all(t, 512);
 	static const char begin[] = "*2\r\n$4\r\nAUTH\r\n$6\r\nsecret\r\n*4\r\n$7\r\nRESTORE\r\n";
 	ck_assert_int_eq(memcmp(bytes, begin, sizeof(begin) - 1), 0);
-	ck_assert(!transfer_has_answers(t));
-	ck_assert(read_answers(t, "+OK\r\n+OK\r\n", 10));
+	ck_assert(read_answers(t, "+OK\r\n", 10));
 	ck_assert(transfer_is_answered(t) && transfer_has_answers(t));
 	transfer_free(t);
 	teardown();
@@ -215,9 +245,9 @@ START_TEST(only_what_was_acknowledged_is_deleted)
 {
 	setup();
 	struct transfer_order order = order_of_all();
-	struct transfer *t = create(&order);
+	struct transfer *t = create_selected(&order);
 	write_all(t, 512);
-	ck_assert(read_answers(t, "+OK\r\n+OK\r\n-BUSYKEY there\r\n+O", 4));
+	ck_assert(read_answers(t, "+OK\r\n-BUSYKEY there\r\n+O", 4));
 	ck_assert(!transfer_is_answered(t));
 	ck_assert(transfer_settle(t, 8));
 	ck_assert_str_eq(say(source, "EXISTS a"), ":0\r\n");
@@ -236,9 +266,9 @@ START_TEST(deleting_is_done_in_shares_and_not_at_all_with_copy)
 		setup();
 		struct transfer_order order = order_of_all();
 		order.copy = copy;
-		struct transfer *t = create(&order);
+		struct transfer *t = create_selected(&order);
 		write_all(t, 512);
-		ck_assert(read_answers(t, "+OK\r\n+OK\r\n+OK\r\n+OK\r\n", 20));
+		ck_assert(read_answers(t, "+OK\r\n+OK\r\n+OK\r\n", 20));
 		ck_assert(!transfer_settle(t, 0));
 		ck_assert_str_eq(say(source, "DBSIZE"), ":3\r\n");
 		ck_assert(!transfer_settle(t, 2));
@@ -259,10 +289,13 @@ START_TEST(a_new_connection_is_told_again_what_the_old_one_did_not_answer)
 	/* Broken at every point: what is sent then is whole. */
 	for (size_t first = 1; first < LONG + 400; first += first < 300 ? 1 : 997) {
 		uint8_t half[LONG + 1000];
-		transfer_begin(t, TRANSFER_DB_UNKNOWN);
+		transfer_begin(t, 0);
 		ck_assert_uint_gt(transfer_write(t, half, first), 0);
 	}
 	transfer_begin(t, TRANSFER_DB_UNKNOWN);
+	write_all(t, 512);
+	ck_assert(read_answers(t, "+OK\r\n", 100)); /* SELECT */
+	sent = 0;
 	write_all(t, 512);
 	run_target();
 	ck_assert(read_answers(t, answers, 100));
@@ -278,17 +311,17 @@ START_TEST(keys_that_go_by_themselves_are_passed_over)
 {
 	setup();
 	struct transfer_order order = order_of_all();
-	struct transfer *t = create(&order);
-	uint8_t some[60]; /* SELECT, and a part of a */
+	struct transfer *t = create_selected(&order);
+	uint8_t some[37]; /* a part of a */
 	size_t n = transfer_write(t, some, sizeof(some));
 	memcpy(bytes, some, n);
 	sent = n;
 	source->unix_ms += 5000; /* b is over */
 	say(source, "PING");
-	keyspace_clear(source->group.members[0]->keys);
+	keyspace_clear(source->group.servers[0]->keys);
 	write_all(t, 512);
 	run_target();
-	ck_assert_str_eq(answers, "+OK\r\n+OK\r\n"); /* SELECT, a */
+	ck_assert_str_eq(answers, "+OK\r\n"); /* a */
 	ck_assert(read_answers(t, answers, 100));
 	ck_assert(transfer_is_answered(t) && transfer_settle(t, 9));
 	ck_assert_str_eq(finish(t, transfer_result(t)), "+OK\r\n");
@@ -303,9 +336,9 @@ START_TEST(a_long_value_that_is_deleted_while_it_is_sent_arrives_whole)
 	struct transfer_order order = order_of_all();
 	order.keys = &names[3];
 	order.count = 1;
-	struct transfer *t = create(&order);
+	struct transfer *t = create_selected(&order);
 	sent = transfer_write(t, bytes, 1000);
-	keyspace_clear(source->group.members[0]->keys);
+	keyspace_clear(source->group.servers[0]->keys);
 	write_all(t, 512);
 	run_target();
 	ck_assert_str_eq(say(target, "STRLEN long"), ":40000\r\n");
@@ -313,7 +346,7 @@ START_TEST(a_long_value_that_is_deleted_while_it_is_sent_arrives_whole)
 	teardown();
 	/* And one that is given up halfway gives its memory back: teardown() counts. */
 	setup();
-	t = create(&order);
+	t = create_selected(&order);
 	transfer_write(t, bytes, 1000);
 	transfer_free(t);
 	teardown();
@@ -324,11 +357,11 @@ START_TEST(what_is_no_answer_ends_the_transfer)
 {
 	static const char *const wrong[] = {":1\r\n", "$2\r\nOK\r\n",
 					    "OK\r\n", "*0\r\n",
-					    "_\r\n",  "+OK\r\n+OK\r\n+OK\r\n+OK\r\n+OK\r\n"};
+					    "_\r\n",  "+OK\r\n+OK\r\n+OK\r\n+OK\r\n"};
 	for (size_t i = 0; i < sizeof(wrong) / sizeof(wrong[0]); i++) {
 		setup();
 		struct transfer_order order = order_of_all();
-		struct transfer *t = create(&order);
+		struct transfer *t = create_selected(&order);
 		write_all(t, 512);
 		ck_assert(!read_answers(t, wrong[i], 100));
 		transfer_free(t);
@@ -394,11 +427,10 @@ START_TEST(a_hash_with_field_ttls_is_sent_again_in_the_other_format)
 		say(source, "DEL a");
 		say(source, "HSETEX a PXAT 4102444800000 FIELDS 1 f v");
 		struct transfer_order order = order_of_all();
-		struct transfer *t = create(&order);
+		struct transfer *t = create_selected(&order);
 		write_all(t, 4096);
 		ck_assert_ptr_nonnull(memmem(bytes, sent, "\r\n\x16\x01\x01", 5));
-		ck_assert(read_answers(t, "+OK\r\n", 3) && read_answers(t, refusal, 3) &&
-			  read_answers(t, "+OK\r\n+OK\r\n", 3));
+		ck_assert(read_answers(t, refusal, 3) && read_answers(t, "+OK\r\n+OK\r\n", 3));
 		ck_assert(!transfer_is_answered(t));
 		ck_assert(transfer_settle(t, KEYS));
 		ck_assert_str_eq(say(source, "KEYS *"), "*1\r\n$1\r\na\r\n");
@@ -424,7 +456,7 @@ int
 main(void)
 {
 	return RUN_CASES("transfer", all_keys_move_whatever_the_room_and_the_cuts,
-			 the_greeting_comes_first_and_its_refusal_acknowledges_nothing,
+			 no_key_is_sent_before_the_greeting_is_accepted,
 			 a_connection_that_has_the_database_is_not_asked_to_select,
 			 only_what_was_acknowledged_is_deleted,
 			 deleting_is_done_in_shares_and_not_at_all_with_copy,

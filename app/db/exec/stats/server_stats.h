@@ -1,5 +1,5 @@
-/* app/db/exec/stats/member.h - the statistics and logs that one server keeps for INFO, SLOWLOG,
- * LATENCY, ACL LOG and CLUSTER SLOT-STATS. */
+/* app/db/exec/stats/server_stats.h - the statistics and logs that one server keeps for INFO,
+ * SLOWLOG, LATENCY, ACL LOG and CLUSTER SLOT-STATS. */
 #pragma once
 #include <stdint.h>
 
@@ -8,7 +8,7 @@
 #include "app/db/exec/stats/latency.h"
 #include "app/db/exec/stats/slowlog.h"
 
-struct stats_member {
+struct server_stats {
 	struct command_stats *commands; /* call_rows() of them */
 	struct error_stats errors[ERROR_CODES_MAX];
 	struct client_gauges gauges;

@@ -1,5 +1,6 @@
-/* cluster/core/check.c - checks every invariant of view.h by recounting from scratch. Tests and
- * simulators call it after every step. */
+/* tests/unit/cluster/view_check.c - recounts from scratch what the view keeps up to date. */
+#include "tests/unit/cluster/view_check.h"
+
 #include "cluster/core/view.h"
 #include "cluster/detection/failure.h"
 #include "cluster/election/election.h"
