@@ -6,6 +6,7 @@ proto_base_sources = files(
   'crc64.c',
   'decimal.c',
   'glob.c',
+  'networks.c',
   'number.c',
   'prng.c',
   'sha1.c',

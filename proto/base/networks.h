@@ -40,3 +40,28 @@ networks_main(const struct networks *networks)
 	bool ipv4 = networks_have(networks, ADDRESS_IPV4);
 	return networks->of[ipv4 ? ADDRESS_IPV4 : ADDRESS_IPV6].own;
 }
+
+/* The addresses that follow the primary of a replica set. */
+struct service_address {
+	struct address of[ADDRESS_FAMILIES]; /* ADDRESS_NONE: that family has none */
+};
+
+constexpr size_t SERVICE_ADDRESS_TEXT_MAX = ADDRESS_FAMILIES * ADDRESS_TEXT_MAX;
+
+static inline bool
+service_address_exists(const struct service_address *service)
+{
+	return !address_is_none(service->of[ADDRESS_IPV4]) ||
+	       !address_is_none(service->of[ADDRESS_IPV6]);
+}
+
+static inline bool
+service_address_equal(const struct service_address *a, const struct service_address *b)
+{
+	return address_equal(a->of[ADDRESS_IPV4], b->of[ADDRESS_IPV4]) &&
+	       address_equal(a->of[ADDRESS_IPV6], b->of[ADDRESS_IPV6]);
+}
+
+/* Writes the addresses, IPv4 first, with the separator between them. Returns text. */
+const char *service_address_text(const struct service_address *service, char separator,
+				 char text[SERVICE_ADDRESS_TEXT_MAX]);

@@ -1,5 +1,5 @@
-/* app/db/config/config_networks.c - the directives ip and gateway, which take one address of each
- * IP version. */
+/* app/db/config/config_networks.c - the directives ip, gateway and service-address, which take one
+ * address of each IP version. */
 #include <stdio.h>
 #include <string.h>
 
@@ -79,6 +79,27 @@ config_take_gateway(struct config *config, const char *value, char *error)
 			*place = gateway;
 	}
 	config->networks = taken;
+	return CONFIG_OK;
+}
+
+enum config_result
+config_take_service_address(struct config *config, const char *value, char *error)
+{
+	struct service_address taken = {};
+	for (struct span word = next_word(&value); word.len > 0; word = next_word(&value)) {
+		struct address address;
+		if (!address_parse(word, &address))
+			return config_bad(error, "expected an IP address without a port or a "
+						 "prefix, e.g. 10.77.0.10 or 2001:db8::10");
+		if (!address_is_unicast(address) || address_is_link_local(address))
+			return config_bad(error,
+					  "expected a free address in the members' subnet: not a "
+					  "loopback, multicast or IPv6 link-local address");
+		if (!address_is_none(taken.of[address_family(address)]))
+			return config_bad(error, "expected at most one IPv4 and one IPv6 address");
+		taken.of[address_family(address)] = address;
+	}
+	config->service_address = taken;
 	return CONFIG_OK;
 }
 

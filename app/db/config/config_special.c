@@ -223,6 +223,8 @@ config_take_special(struct config *config, const struct directive *row, const ch
 		return take_primary(config, value, error);
 	if (row->kind == KIND_REPLICA_SET)
 		return take_replica_set(config, value, error);
+	if (row->kind == KIND_SERVICE_ADDRESS)
+		return config_take_service_address(config, value, error);
 	if (row->kind == KIND_IDLE_MODE)
 		return take_idle_mode(config, value, error);
 	if (row->kind == KIND_OUTPUT_LIMITS)
@@ -251,6 +253,8 @@ config_show_special(const struct config *config, const struct directive *row,
 			 config->replicaof_port);
 	} else if (row->kind == KIND_REPLICA_SET) {
 		replica_set_text(&config->replica_set, value, CONFIG_VALUE_MAX);
+	} else if (row->kind == KIND_SERVICE_ADDRESS) {
+		service_address_text(&config->service_address, ' ', value);
 	} else if (row->kind == KIND_IDLE_MODE) {
 		snprintf(value, CONFIG_VALUE_MAX, "%s",
 			 config->idle_mode == IDLE_BUSY ? "busy" : "adaptive");

@@ -453,6 +453,8 @@ const struct directive config_table[] = {
 	DIRECTIVE("cluster-enabled", FLAGS(FIXED), YES_NO("no"), READ(cluster_enabled)),
 	DIRECTIVE("replica-set", FLAGS(WORDS | DERIVED), SPECIAL(KIND_REPLICA_SET, ""),
 		  READ(replica_set)),
+	DIRECTIVE("service-address", FLAGS(WORDS), SPECIAL(KIND_SERVICE_ADDRESS, ""),
+		  READ(service_address)),
 	DIRECTIVE("sentinel-port", FLAGS(FIXED), NUMBER(-1, 65535, "-1"), READ(sentinel_port)),
 	DIRECTIVE("cluster-port", FLAGS(FIXED), NUMBER(0, 65535, "0"), READ(cluster_port)),
 	DIRECTIVE("cluster-config-file", FLAGS(FIXED), TEXT("nodes.conf"),

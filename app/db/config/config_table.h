@@ -39,6 +39,7 @@ enum config_kind {
 	KIND_SAVE,
 	KIND_SHUTDOWN,
 	KIND_REPLICA_SET,
+	KIND_SERVICE_ADDRESS,
 };
 
 enum config_flag {
@@ -124,8 +125,10 @@ const char *config_next_word(const char *at, char *word, size_t size);
 /* Returns whether the value is one of the row's harmless ones. */
 bool config_is_harmless(const struct directive *row, const char *value);
 
-/* config_networks.c: the directives ip and gateway, and whether they fit each other. */
+/* config_networks.c: ip, gateway and service-address, and whether they fit each other. */
 enum config_result config_take_ip(struct config *config, const char *value, char *error);
 enum config_result config_take_gateway(struct config *config, const char *value, char *error);
+enum config_result config_take_service_address(struct config *config, const char *value,
+					       char *error);
 void config_show_networks(const struct config *config, bool gateways, char value[CONFIG_VALUE_MAX]);
 enum config_result config_check_networks(const struct config *config, char *error);
