@@ -76,6 +76,8 @@ def changed_since(commit: str) -> list[str] | None:
 
 def changed(compiled: set[str]) -> set[str]:
     names = changed_since((ROOT / ".ci" / "linted").read_text().strip())
+    if names is None:
+        print(".ci/linted names no commit of this clone, so all files are looked at", flush=True)
     if names is None or any(name.endswith(".clang-tidy") for name in names):
         return compiled
     files = set(names)
