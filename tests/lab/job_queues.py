@@ -1,13 +1,13 @@
-"""Celery, RQ, Sidekiq and BullMQ with the settings of one-shard.md, each with three workers.
+"""Celery, RQ, Sidekiq and BullMQ with their defaults and one URL, each with three workers.
 
     blocked   its queue is empty, so it waits in a blocking pop
     idle      it runs a job that lasts while the file "hold" exists, so its connections are silent
     busy      it gets short jobs all the time
 
-The programs are tests/interop/clients/jobs_*. They run in a folder that has the manual's code block
-as "settings". With the name of a queue, a program is its worker, and appends "began TOKEN" and
-"ran TOKEN" to "notes". Without one, it adds a job for each line "QUEUE TOKEN" of its input, and
-answers "added" or "refused ERROR".
+The programs are tests/interop/clients/jobs_*. They find the URL in REDIS_URL. With the name of a
+queue, a program is its worker, and appends "began TOKEN" and "ran TOKEN" to the file "notes".
+Without one, it adds a job for each line "QUEUE TOKEN" of its input, and answers "added" or
+"refused ERROR".
 """
 from __future__ import annotations
 
@@ -20,13 +20,10 @@ import re
 import signal
 import subprocess
 import threading
-from collections.abc import Sequence
 
 from lab.background import Background
 from lab.client_programs import node_program, python_program, sidekiq_program
-from lab.manual import code_blocks
 from lab.process import Processes
-from lab.replica_set import PASSWORD
 
 FRAMEWORKS = ("Celery", "RQ", "Sidekiq", "BullMQ")
 WORKERS = ("blocked", "idle", "busy")
@@ -44,26 +41,25 @@ def program(framework: str) -> list[str]:
     return python_program(f"{source}.py", "job-queues", "-B")
 
 
-def settings(framework: str, hosts: Sequence[str]) -> str:
-    (block,) = code_blocks("start/one-shard.md")[framework]
-    return re.sub(r"192\.0\.2\.1(\d)", lambda match: hosts[int(match[1]) - 1], block).replace("a-long-random-password", PASSWORD)
-
-
 def tokens_in(*files: pathlib.Path) -> set[str]:
     """The jobs that a server's files mention. It needs rdbcompression no."""
     return {token.decode() for file in files for token in TOKEN.findall(file.read_bytes())}
 
 
 class Application(Background):
-    """One framework's workers and producer. As a thread, it feeds the busy worker."""
+    """One framework's workers and producer. As a thread, it feeds the busy worker.
 
-    def __init__(self, programs: Processes, framework: str, hosts: Sequence[str]) -> None:
+    settings: Python code that defines RQ's connection, instead of the URL.
+    """
+
+    def __init__(self, programs: Processes, framework: str, url: str, settings: str = "") -> None:
         super().__init__(framework, pause_s=0.05)
         self.programs, self.folder = programs, pathlib.Path(programs.folder, framework)
         self.folder.mkdir()
-        (self.folder / "settings").write_text(settings(framework, hosts))
+        if settings:
+            (self.folder / "settings").write_text(settings)
         (self.folder / "notes").touch()
-        argv = program(framework)
+        argv = ["env", f"REDIS_URL={url}", *program(framework)]
         self.workers = {kind: programs.start(f"{framework}-{kind}", [*argv, self.queue(kind)], cwd=self.folder, start_new_session=True)
                         for kind in WORKERS}
         self.producer = programs.start(framework, argv, cwd=self.folder, stdin=subprocess.PIPE, stdout=subprocess.PIPE, text=True)

@@ -28,6 +28,11 @@ PASSWORD = "one-password"
 MEMBERS = (1, 2, 3)
 
 
+def url_of(address: tuple[str, int]) -> str:
+    """With the password, for an IPv4 address."""
+    return "redis://:{}@{}:{}".format(PASSWORD, *address)
+
+
 class ReplicaSet(Cluster):
     """Each node has a folder of its own. Connections of this process log in by themselves.
 

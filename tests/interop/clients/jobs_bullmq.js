@@ -4,7 +4,7 @@ const readline = require("node:readline");
 const { setTimeout: wait } = require("node:timers/promises");
 const { Queue, Worker } = require("bullmq");
 
-const [forQueues, forWorkers] = new Function(`${fs.readFileSync("settings")}; return [forQueues, forWorkers];`)();
+const connection = { url: process.env.REDIS_URL };
 const report = error => console.error(error.message);
 
 async function run({ id: token }) {
@@ -18,12 +18,12 @@ async function produce() {
 	const queues = {};
 	for await (const line of readline.createInterface({ input: process.stdin })) {
 		const [name, token] = line.split(" ");
-		queues[name] ??= new Queue(name, { connection: forQueues }).on("error", report);
+		queues[name] ??= new Queue(name, { connection }).on("error", report);
 		console.log(await queues[name].add("run", {}, { jobId: token }).then(() => "added", error => `refused ${JSON.stringify(error.message)}`));
 	}
 }
 
 if (process.argv[2])
-	new Worker(process.argv[2], run, { connection: forWorkers }).on("error", report);
+	new Worker(process.argv[2], run, { connection }).on("error", report);
 else
 	produce();

@@ -13,7 +13,6 @@ class Run
 end
 
 if ARGV.empty?
-  load "./settings"
   $stdout.sync = true
   Sidekiq.default_configuration.logger = Logger.new($stderr)
   $stdin.each_line do |line|
@@ -24,6 +23,6 @@ if ARGV.empty?
     puts "refused #{e.class} #{e.message.inspect}"
   end
 else
-  File.write("#{ARGV[0]}.rb", 'load "./settings"')
+  File.write("#{ARGV[0]}.rb", "") # it insists on a file with the application
   Sidekiq::CLI.instance.tap { |cli| cli.parse(["-c", "1", "-q", ARGV[0], "-r", "./#{ARGV[0]}.rb"]) }.run
 end

@@ -1,5 +1,5 @@
-"""Four job queues with the manual's settings go through the same faults, on a replica set and on
-Valkey with three sentinels. pytest -rP shows the times and counts.
+"""Four job queues that know only one URL go through the same faults of a replica set. pytest -rP
+shows the times and counts.
 
 An acknowledged job that has not run at the end is one of these:
 
@@ -10,19 +10,22 @@ An acknowledged job that has not run at the end is one of these:
 import contextlib
 import pathlib
 import signal
-import subprocess
 import time
 
 import pytest
 
 from lab import Processes, Wires, became, wait_until
 from lab.background import running
-from lab.job_queues import FRAMEWORKS, WORKERS, Application, program, settings, tokens_in
-from lab.sentinels import SentinelSet, StockSentinels
+from lab.haproxy import haproxy
+from lab.job_queues import FRAMEWORKS, WORKERS, Application, program, tokens_in
+from lab.manual import code_blocks
+from lab.replica_set import PASSWORD, url_of
+from lab.sentinels import SentinelSet
 
 pytestmark = [pytest.mark.long, pytest.mark.alone, pytest.mark.timeout(1200)]
 
-OPTIONS = ("--appendonly", "yes", "--appendfsync", "always", "--rdbcompression", "no", "--maxclients", "256")
+OPTIONS = ("--appendonly", "yes", "--appendfsync", "always", "--rdbcompression", "no", "--maxclients", "256",
+           "--shutdown-on-sigterm", "failover")
 WAIT_S = 60
 KEEP_A_COPY = ("RQ", "BullMQ")  # of a job that a worker takes
 
@@ -101,53 +104,29 @@ class Trial:
         return found
 
 
-@contextlib.contextmanager
-def trial_on(deployment):
-    for framework in FRAMEWORKS:
-        program(framework)  # skips the test before any server starts
-    with deployment as lab, Processes() as programs, contextlib.ExitStack() as stack:
-        lab.ready()
+def check_trial(lab, urls, settings=""):
+    with Processes() as programs, contextlib.ExitStack() as stack:
         applications = []
         for framework in FRAMEWORKS:
-            applications.append(Application(programs, framework, [host for host, _ in lab.sentinels()]))
+            applications.append(Application(programs, framework, urls[framework], settings))
             stack.callback(applications[-1].kill)
         trial = Trial(lab, applications)
         trial.run()
-        yield trial
-
-
-@pytest.mark.shapes("kernel")
-def test_no_worker_stops_and_no_job_is_lost():
-    with trial_on(SentinelSet(*OPTIONS, "--shutdown-on-sigterm", "failover", network=Wires)) as trial:
         for name, counts in trial.counts().items():
             assert counts["lost"] == 0, name
             assert counts["popped"] == 0 or name not in KEEP_A_COPY, name
             assert counts["popped"] + counts["held"] <= trial.failovers * len(WORKERS), name  # one pop of each worker
 
 
-def test_the_same_settings_suit_valkey_with_sentinels():
-    """It may lose jobs, but no worker stops."""
-    with trial_on(StockSentinels(*OPTIONS)) as trial:
-        assert all(counts["added"] > counts["lost"] for counts in trial.counts().values())
+@pytest.fixture(autouse=True)
+def installed():
+    """Skips a test before any server starts."""
+    for framework in FRAMEWORKS:
+        program(framework)
 
 
-TWO_THREADS_ASK = """
-import threading, unittest.mock, redis
-both_have_asked = threading.Barrier(2, timeout=60)
-def answer():
-    both_have_asked.wait()
-    return {"shop": {"is_master": True, "is_sdown": False, "is_odown": False, "num-other-sentinels": 2, "ip": "", "port": 0}}
-dead, second, third = (unittest.mock.Mock(sentinel_masters=each) for each in (unittest.mock.Mock(side_effect=redis.ConnectionError), answer, answer))
-sentinels.sentinels = [dead, second, third]
-other = threading.Thread(target=sentinels.discover_master, args=["shop"])
-other.start()
-sentinels.discover_master("shop")
-other.join()
-assert sentinels.sentinels == [second, dead, third], sentinels.sentinels
-"""
-
-
-def test_the_two_threads_of_an_rq_worker_lose_no_sentinel():
-    """Both look for the new primary at once. With redis-py's own class, one sentinel is left after two failovers."""
-    python = program("RQ")[0]
-    subprocess.run([python, "-c", settings("RQ", 3 * ["127.0.0.1"]) + "\n" + TWO_THREADS_ASK], check=True, timeout=120)
+@pytest.mark.shapes("kernel")
+def test_no_worker_stops_and_no_job_is_lost_behind_haproxy():
+    (for_rq,) = code_blocks("start/one-shard.md")["Job queues"]
+    with SentinelSet(*OPTIONS, network=Wires) as lab, haproxy(lab) as address:
+        check_trial(lab, dict.fromkeys(FRAMEWORKS, url_of(address)), for_rq.replace("a-long-random-password", PASSWORD))

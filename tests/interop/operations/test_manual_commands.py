@@ -40,7 +40,7 @@ NOT_RUN = {
     "start/first-node.md": dict.fromkeys(("The IOMMU", "Hugepages", "Binding a NIC"), "cards/tutorial.py runs them"),
     "start/migrating.md": {"Checking for module data": "needs a Redis with all its modules, which is not packaged"},
     "start/one-shard.md": {"Trying it on one machine": "test_quickstart.py runs them",
-                           **dict.fromkeys(("Celery", "RQ", "Sidekiq", "BullMQ"), "test_replica_set_jobs.py runs them")},
+                           "Job queues": "test_replica_set_jobs.py runs it"},
     "start/hardware-report.md": {"Reporting on your hardware": "test_report.py runs the tool",
                                  "Offloads, a replica and a failover": "test_report.py runs the trials"},
     "operate/network.md": {"A dedicated NIC": "scripts/lab cards has PCI cards and hugepages"},
