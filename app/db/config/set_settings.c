@@ -4,6 +4,7 @@
 
 #include <string.h>
 
+#include "app/db/config/ports.h"
 #include "app/db/config/slot_metrics.h"
 #include "proto/bus/msg.h"
 
@@ -106,10 +107,76 @@ config_refuse_set(const struct config *config)
 	return NULL;
 }
 
+/* Returns whether the address is its subnet's first, or in IPv4 its last. No host may have those
+ * (RFC 1122 3.2.1.3, RFC 4291 2.6.1), unless the subnet has only two (RFC 3021, RFC 6164). */
+static bool
+is_reserved_in_subnet(struct address address, unsigned prefix)
+{
+	unsigned first = prefix + (address_is_ipv4(address) ? ADDRESS_MAPPED_BITS : 0), ones = 0;
+	for (unsigned bit = first; bit < ADDRESS_BITS; bit++)
+		ones += address.bytes[bit / 8] >> (7 - bit % 8) & 1;
+	unsigned host_bits = ADDRESS_BITS - first;
+	return host_bits > 1 && (ones == 0 || (address_is_ipv4(address) && ones == host_bits));
+}
+
+static bool
+is_listed(const struct replica_set *set, struct address address)
+{
+	char text[ADDRESS_TEXT_MAX];
+	address_text(address, text);
+	for (unsigned i = 0; i < SET_MEMBERS; i++)
+		if (strcmp(set->members[i].host, text) == 0)
+			return true;
+	return false;
+}
+
+static const char *
+refuse_address(const struct config *config, struct address address)
+{
+	const struct network *net = &config->networks.of[address_family(address)];
+	if (is_listed(&config->replica_set, address))
+		return "service-address is a member's address in replica-set: choose one that no "
+		       "host has";
+	if (address_is_none(net->own))
+		return "service-address has an IP version that the node lacks: remove that "
+		       "address, or add one of its subnet to ip";
+	if (address_equal(address, net->own))
+		return "service-address is the node's own address: choose one that no host has";
+	if (address_equal(address, net->gateway))
+		return "service-address is the gateway's address: choose one that no host has";
+	if (!address_same_prefix(address, net->own, net->prefix))
+		return "service-address is outside the node's subnet: choose a free address in it, "
+		       "or use HAProxy if the members share no subnet";
+	if (is_reserved_in_subnet(address, net->prefix))
+		return "service-address is the subnet's network or broadcast address: choose a "
+		       "free address between them";
+	return nullptr;
+}
+
+const char *
+config_refuse_service_address(const struct config *config)
+{
+	const struct service_address *service = &config->service_address;
+	if (!service_address_exists(service))
+		return nullptr;
+	if (!replica_set_exists(&config->replica_set))
+		return "service-address needs replica-set: add that line, or remove "
+		       "service-address";
+	if (config_is_portless(config))
+		return "service-address cannot move between kernel sockets: set interface, e.g. "
+		       "'interface eth0', or remove service-address and use HAProxy";
+	const char *why = nullptr;
+	for (unsigned family = 0; family < ADDRESS_FAMILIES && why == nullptr; family++)
+		if (!address_is_none(service->of[family]))
+			why = refuse_address(config, service->of[family]);
+	return why;
+}
+
 const char *
 config_refuse_set_change(const struct config *before, const struct config *after)
 {
 	if (strcmp(before->replica_set.name, after->replica_set.name) != 0)
 		return "only the addresses of replica-set can change while the node runs";
-	return config_refuse_set(after);
+	const char *why = config_refuse_set(after);
+	return why != nullptr ? why : config_refuse_service_address(after);
 }

@@ -25,5 +25,8 @@ int32_t config_priority(const struct config *config);
 void config_imply_set(struct config *config);
 /* Returns NULL, or the setting that contradicts replica-set, with a remedy. */
 const char *config_refuse_set(const struct config *config);
-/* Does the same for CONFIG SET, which may change only the addresses of a set. */
+/* Returns NULL, or why the node cannot use its service-address, with a remedy. On a shared
+ * interface, call it after the node has got its addresses. */
+const char *config_refuse_service_address(const struct config *config);
+/* Does both for CONFIG SET, which may change only the addresses of a set. */
 const char *config_refuse_set_change(const struct config *before, const struct config *after);

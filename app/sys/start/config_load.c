@@ -15,6 +15,7 @@
 #include "app/db/config/config_text.h"
 #include "app/db/config/passwords.h"
 #include "app/db/config/ports.h"
+#include "app/db/config/set_settings.h"
 #include "app/sys/process/interface.h"
 #include "app/sys/start/config_path.h"
 #include "app/sys/start/config_users.h"
@@ -321,6 +322,15 @@ take_interface(struct config *config, struct config_files *files, char *error)
 	       report(files, &(struct config_place){0, 0}, NULL, reason, error);
 }
 
+/* This follows take_interface(), which may supply the subnets. */
+static bool
+check_service_address(const struct config *config, struct config_files *files, char *error)
+{
+	const struct config_place place = config_place_of(config, "service-address");
+	const char *why = config_refuse_service_address(config);
+	return why == nullptr || report(files, &place, nullptr, why, error);
+}
+
 struct load {
 	struct config_files *files;
 	const char *aclfile;
@@ -384,7 +394,7 @@ config_load(struct config *config, struct config_files *files, int argc, char **
 		if (!report(files, &problem.place, problem.directive, problem.reason, error))
 			return false;
 	if (!take_bind(config, files, error) || !take_interface(config, files, error) ||
-	    !take_folder(config, error))
+	    !check_service_address(config, files, error) || !take_folder(config, error))
 		return false;
 	struct load load = {files, config->aclfile, error, false};
 	files->requirepass_is_unused = !config_check_users(

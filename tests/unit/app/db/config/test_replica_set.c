@@ -1,6 +1,7 @@
 /* tests/unit/app/db/config/test_replica_set.c - the directive replica-set, and what it implies. */
 #include "tests/unit/runner.h"
 
+#include <stdcountof.h>
 #include <stdio.h>
 
 #include "app/db/config/set_settings.h"
@@ -122,11 +123,115 @@ START_TEST(what_is_accepted_is_shown_in_a_form_that_means_the_same)
 }
 END_TEST
 
+#define PORT "ip 192.0.2.2/25 2001:db8::2/64\ngateway 192.0.2.1\n"
+
+/* Returns why a node with these lines and this service address would not start, or "". */
+static const char *
+start_at(const char *lines, const char *service)
+{
+	char file[CONFIG_VALUE_MAX];
+	snprintf(file, sizeof(file), "%sservice-address %s\n", lines, service);
+	const char *why = start_with(file);
+	if (*why == '\0')
+		why = config_refuse_service_address(&config);
+	return why != nullptr ? why : "";
+}
+
+START_TEST(a_service_address_is_shown_rewritten_and_removed)
+{
+	char value[CONFIG_VALUE_MAX], file[CONFIG_VALUE_MAX] = "", error[CONFIG_ERROR_MAX];
+	const char *name;
+	ck_assert_str_eq(start_at(LINE PORT, "2001:DB8:0::10  192.0.2.10"), "");
+	ck_assert_uint_eq(config.cluster_shard_timeout_ms, SET_SHARD_TIMEOUT_MS);
+	config_next(&config, SPAN("service-address"), 0, &name, value);
+	ck_assert_str_eq(value, "192.0.2.10 2001:db8::10");
+	config_rewrite(&config, "", 0, file, sizeof(file) - 1);
+	ck_assert_ptr_nonnull(strstr(file, "\nservice-address 192.0.2.10 2001:db8::10\n"));
+
+	const struct service_address both = config.service_address;
+	ck_assert_int_eq(config_set(&config, name, "192.0.2.20 x", false, error), CONFIG_BAD_VALUE);
+	ck_assert(service_address_equal(&config.service_address, &both));
+	ck_assert_int_eq(config_set(&config, name, "2001:db8::10", false, error), CONFIG_OK);
+	ck_assert(!service_address_equal(&config.service_address, &both));
+	ck_assert_str_eq(service_address_text(&config.service_address, ',', value), "2001:db8::10");
+	ck_assert_int_eq(config_set(&config, name, "", false, error), CONFIG_OK);
+	ck_assert(!service_address_exists(&config.service_address));
+	config_free(&config);
+}
+END_TEST
+
+START_TEST(an_unfit_service_address_is_refused_with_its_cause)
+{
+	static const struct {
+		const char *lines, *service, *cause; /* no cause: it is accepted */
+	} cases[] = {
+		{PORT, "192.0.2.10", "needs replica-set"},
+		{LINE, "192.0.2.10", "set interface"},
+		{LINE, "\"\"", nullptr},
+		{LINE PORT, "192.0.2.10 192.0.2.20", "at most one"},
+		{LINE PORT, "2001:db8::10 2001:db8::20", "at most one"},
+		{LINE PORT, "192.0.2.10:6379", "without a port"},
+		{LINE PORT, "192.0.2.10/25", "or a prefix"},
+		{LINE PORT, "db.example.org", "an IP address"},
+		{LINE PORT, "0.0.0.0", "not a loopback"},
+		{LINE PORT, "::", "not a loopback"},
+		{LINE PORT, "127.0.0.2", "loopback"},
+		{LINE PORT, "224.0.0.18", "multicast"},
+		{LINE PORT, "fe80::10", "link-local"},
+		{LINE PORT, "192.0.2.13", "a member's"},
+		{"replica-set s a:1 b:1 [2001:DB8:0::3]:1\n" PORT, "2001:db8::3", "a member's"},
+		{LINE PORT, "192.0.2.10 2001:db8::2", "own address"},
+		{LINE PORT, "192.0.2.1", "gateway"},
+		{LINE PORT, "192.0.2.0", "network or broadcast"},
+		{LINE PORT, "192.0.2.127", "network or broadcast"},
+		{LINE PORT, "2001:db8::", "network or broadcast"},
+		{LINE PORT, "192.0.2.126 2001:db8::ffff:ffff:ffff:ffff", nullptr},
+		{LINE "ip 10.0.1.2/16\n", "10.0.0.255", nullptr},
+		{LINE "ip 192.0.2.2/31\n", "192.0.2.3", nullptr},
+		{LINE PORT, "192.0.2.129", "outside"},
+		{LINE PORT, "2001:db8:0:1::10", "outside"},
+		{LINE "ip 192.0.2.2/32\ngateway 192.0.2.1\n", "192.0.2.10", "outside"},
+		{LINE "ip 192.0.2.2/24\n", "2001:db8::10", "IP version"},
+		{LINE "interface eth0\n", "192.0.2.10", "IP version"},
+		{LINE "interface eth0\nip 192.0.2.2/24\n", "192.0.2.10", nullptr},
+	};
+	for (size_t i = 0; i < countof(cases); i++) {
+		const char *why = start_at(cases[i].lines, cases[i].service);
+		ck_assert_msg(cases[i].cause ? strstr(why, cases[i].cause) != nullptr : !*why,
+			      "%s: '%s'", cases[i].service, why);
+	}
+	config_free(&config);
+}
+END_TEST
+
+START_TEST(config_set_cannot_give_a_member_the_service_address)
+{
+	static const char *const changes[][2] = {
+		{"service-address", "192.0.2.12"},
+		{"replica-set", "shop 192.0.2.11:6379 192.0.2.12:6379 192.0.2.10:6379"}};
+	char error[CONFIG_ERROR_MAX];
+	ck_assert_str_eq(start_at(LINE PORT, "192.0.2.10"), "");
+	for (size_t i = 0; i < countof(changes); i++) {
+		struct config changed;
+		ck_assert(config_copy(&changed, &config));
+		ck_assert_ptr_null(config_refuse_set_change(&config, &changed));
+		ck_assert_int_eq(config_set(&changed, changes[i][0], changes[i][1], false, error),
+				 CONFIG_OK);
+		ck_assert_ptr_nonnull(config_refuse_set_change(&config, &changed));
+		config_free(&changed);
+	}
+	config_free(&config);
+}
+END_TEST
+
 int
 main(void)
 {
 	return RUN_CASES("replica_set", one_line_and_one_password_are_all,
 			 contradictions_are_refused_before_and_after_the_line,
 			 a_malformed_value_changes_nothing,
-			 what_is_accepted_is_shown_in_a_form_that_means_the_same);
+			 what_is_accepted_is_shown_in_a_form_that_means_the_same,
+			 a_service_address_is_shown_rewritten_and_removed,
+			 an_unfit_service_address_is_refused_with_its_cause,
+			 config_set_cannot_give_a_member_the_service_address);
 }

@@ -94,9 +94,20 @@ START_TEST(includes_are_bounded_in_number_and_depth)
 }
 END_TEST
 
+START_TEST(a_service_address_is_refused_at_its_line)
+{
+	FILE *file = next_file();
+	fputs("ip 192.0.2.11/24\nservice-address 198.51.100.10\nreplica-set s a:1 b:1 c:1\n", file);
+	fclose(file);
+	ck_assert(!load());
+	ck_assert_ptr_nonnull(strstr(error, "0:2: service-address is outside the node's subnet"));
+}
+END_TEST
+
 int
 main(void)
 {
 	return RUN_CASES("config_load", file_of_more_than_64_megabytes_is_refused_and_not_cut,
-			 includes_are_bounded_in_number_and_depth);
+			 includes_are_bounded_in_number_and_depth,
+			 a_service_address_is_refused_at_its_line);
 }
