@@ -11,23 +11,58 @@ from __future__ import annotations
 
 import collections
 import contextlib
+import functools
 import ipaddress
+import json
+import pathlib
 import select
-from collections.abc import Iterator, Sequence
+from collections.abc import Callable, Iterator, Sequence
 from typing import Any, Self
 
-from lab.expect import wait_until
+from lab.expect import check, wait_until
 from lab.faults import Wires
-from lab.network import NET, NET6, Bridge6
+from lab.network import NET, NET6, Bridge6, Namespace
 from lab.replica_set import MEMBERS
-from lab.resp import Connection, Down, Refusal
+from lab.resp import Connection, Down, Refusal, fields
 from lab.sentinels import SentinelSet
 from lab.settings import PORT
 from lab.sync_shard import WAIT_S
 
 SERVICE_IP, SERVICE_IP6 = f"{NET}.100", f"{NET6}100"
+FAR_IP, FAR_IP6 = "10.79.0.2", "fd00:79::2"
+GATEWAYS = ("--gateway", f"{NET}.1 fe80::1")
 FAULTS = ("kill", "freeze", "cut", "handover")
 WAITS = {"idle": None, "blocked": ("BLPOP", "never-filled", 0), "subscribed": ("SUBSCRIBE", "silent")}
+PAUSE_MS = 800  # near the longest shard timeout, which is the default
+PAUSED = "The machine has paused a member for about the shard timeout, before the test did."
+ATTEMPTS = 3
+
+
+def repeated_if_paused(test: Callable[..., None]) -> Callable[..., None]:
+    """A busy machine can cause a failover, which rightly ends all connections. A test that fails
+    after the members have recorded such a pause begins again."""
+    @functools.wraps(test)
+    def repeat(**arguments: Any) -> None:
+        for _ in range(ATTEMPTS - 1):
+            try:
+                return test(**arguments)
+            except BaseException as error:  # pytest's failures are no Exceptions
+                if PAUSED not in getattr(error, "__notes__", ()):
+                    raise
+                print(f"{error!r}: {PAUSED}")
+        return test(**arguments)
+
+    return repeat
+
+
+@contextlib.contextmanager
+def at(host: Namespace) -> Iterator[None]:
+    """Sockets that this thread opens during the block belong to that machine."""
+    host.join()
+    try:
+        yield
+    finally:
+        host.leave()
 
 
 class Wires6(Wires, Bridge6):
@@ -53,6 +88,8 @@ class Waiting:
 
     def __init__(self) -> None:
         self.connections: list[tuple[str, Connection]] = []
+        self.poll = select.epoll()
+        self.kinds: dict[int, str] = {}  # of those that are open, by descriptor
 
     def add(self, kind: str, connection: Connection) -> None:
         """kind is a key of WAITS."""
@@ -61,14 +98,14 @@ class Waiting:
             connection.send(command)
         if kind == "subscribed":
             connection.receive()
+        self.kinds[connection.socket.fileno()] = kind
+        self.poll.register(connection.socket, select.EPOLLRDHUP | select.EPOLLONESHOT)
 
     def still_open(self) -> collections.Counter[str]:
         """Counts by kind those that have had neither a reset nor a FIN. It reads nothing."""
-        poll = select.poll()
-        for _, connection in self.connections:
-            poll.register(connection.socket, select.POLLRDHUP)
-        ended = {descriptor for descriptor, _ in poll.poll(0)}
-        return collections.Counter(kind for kind, each in self.connections if each.socket.fileno() not in ended)
+        for descriptor, _ in self.poll.poll(0, len(self.kinds) + 1):
+            del self.kinds[descriptor]
+        return collections.Counter(self.kinds.values())
 
     def all_open(self) -> bool:
         return self.still_open().total() == len(self.connections)
@@ -80,6 +117,7 @@ class Waiting:
     def close(self) -> None:
         for _, connection in self.connections:
             connection.close()
+        self.poll.close()
 
 
 class ServiceSet(SentinelSet):
@@ -92,9 +130,11 @@ class ServiceSet(SentinelSet):
 
     def __init__(self, *options: str, ips: Sequence[str] = (), named_by: Sequence[int] = MEMBERS,
                  **arguments: Any) -> None:
-        super().__init__(*options, **{"network": Wires, **arguments})
+        arguments.setdefault("network", Wires)
+        super().__init__(*options, **arguments)
         self.ips = list(ips or [SERVICE_IP6 if self.network_type in (Bridge6, Wires6) else SERVICE_IP])
         self.named_by = set(named_by)
+        self.early_logs: list[str] = []  # as they were when the test first silenced a member
 
     def __enter__(self) -> Self:
         super().__enter__()
@@ -105,6 +145,14 @@ class ServiceSet(SentinelSet):
             self.__exit__(type(error))
             raise
         return self
+
+    def __exit__(self, trouble: type[BaseException] | None = None, *rest: object) -> None:
+        try:
+            error = rest[0] if rest and trouble not in (KeyboardInterrupt, SystemExit) else None
+            if isinstance(error, BaseException) and self.was_paused():
+                error.add_note(PAUSED)
+        finally:
+            super().__exit__(trouble)
 
     def files_and_mode(self, who: int | str) -> list[str]:
         directive = ["--service-address", *self.ips] if who in self.named_by else []
@@ -135,6 +183,56 @@ class ServiceSet(SentinelSet):
 
         return wait_until(writes, lambda: f"the address serves: {self.describe()}", WAIT_S, tolerate=(Down, Refusal))
 
+    def mac(self, who: int) -> str:
+        """The Ethernet address of a member that answers."""
+        self.ask(who, "PING")
+        return self.neighbour(self.address(who)[0])
+
+    def neighbour(self, ip: str) -> str:
+        """The Ethernet address to which this namespace sends packets for ip, or nothing."""
+        entries = json.loads(self.tool("ip", "-json", "neighbour", "show", ip))
+        return str(entries[0].get("lladdr", "")) if entries else ""
+
+    @contextlib.contextmanager
+    def pinned(self, who: int) -> Iterator[None]:
+        """Sends all packets for the addresses to that member, like a router that ignores announcements."""
+        mac = self.mac(who)
+        for ip in self.ips:
+            self.space.ip("neighbour", "replace", ip, "lladdr", mac, "dev", "br0", "nud", "permanent")
+        yield
+        for ip in self.ips:
+            self.space.ip("neighbour", "del", ip, "dev", "br0")
+
+    @contextlib.contextmanager
+    def host(self, number: int) -> Iterator[Namespace]:
+        """Another machine on the bridge, whose addresses end with that number."""
+        host = self.space.add_host(f"h{number}", f"wire-h{number}", f"{NET}.{number}")
+        try:
+            host.ip("addr", "add", f"{NET6}{number}/64", "dev", "wire", "nodad")
+            self.space.ip("link", "set", f"wire-h{number}", "master", "br0", "up")
+            yield host
+        finally:
+            host.remove()
+
+    @contextlib.contextmanager
+    def routed_host(self) -> Iterator[Namespace]:
+        """A machine in another subnet, for which this namespace routes. The members need GATEWAYS."""
+        host = self.space.add_host("far", "near", FAR_IP)
+        try:
+            host.ip("addr", "add", f"{FAR_IP6}/64", "dev", "wire", "nodad")
+            self.space.ip("link", "set", "near", "up")
+            self.space.ip("addr", "add", "10.79.0.1/24", "dev", "near")
+            self.space.ip("addr", "add", "fd00:79::1/64", "dev", "near", "nodad")
+            for router in ("10.79.0.1", "fd00:79::1"):
+                host.ip("route", "add", "default", "via", router)
+            for link in ("br0", "near"):  # a router cannot solicit while its link-local address is tentative
+                self.space.ip("addr", "replace", "fe80::1/64", "dev", link, "nodad")
+            for name in ("ipv4/ip_forward", "ipv6/conf/all/forwarding"):
+                pathlib.Path("/proc/sys/net", name).write_text("1", encoding="ascii")
+            yield host
+        finally:
+            host.remove()
+
     # ---- the members' view ----
 
     def reachable(self) -> list[int]:
@@ -148,6 +246,17 @@ class ServiceSet(SentinelSet):
         """The fields service_address_* without that prefix, and service_address as "ips"."""
         return {name.removeprefix("service_address").lstrip("_") or "ips": value
                 for name, value in self.state(who).items() if name.startswith("service_address")}
+
+    def risk(self, who: int, name: str) -> str | None:
+        """The detail of the risk service_address_NAME, if the member has it."""
+        return fields(self.ask(who, "INFO", "risks")).get(f"risk_detail_service_address_{name}")
+
+    def was_paused(self) -> bool:
+        """Whether a replica has missed its primary for long, before the test silenced any member."""
+        if any("has been silent for" in log for log in self.early_logs or list(map(self.log, self.processes))):
+            return True
+        return not self.early_logs and any(self.counters(who).get("cluster_longest_beat_gap_ms", 0) >= PAUSE_MS
+                                           for who in self.reachable())
 
     def describe(self) -> str:
         return "".join(f"\n{who}: {self.state(who).get('replica_set_state')} {self.view(who)}" for who in self.reachable())
@@ -199,9 +308,15 @@ class ServiceSet(SentinelSet):
                 for kind in each * list(WAITS):
                     waiting.add(kind, self.connect(address))
             self.await_reports(len(waiting.connections))
+            check(waiting.all_open(), "no connection ends before a fault")
             yield waiting
 
     # ---- faults ----
+
+    def strike(self, how: str, who: int | str) -> None:
+        if how != "kill" and not self.early_logs:
+            self.early_logs = list(map(self.log, self.processes))
+        super().strike(how, who)
 
     def begin_fault(self, how: str, holder: int) -> None:
         """kill: SIGKILL, which its keeper survives. freeze: its host is lost. cut: its link is lost.
