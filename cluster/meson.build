@@ -1,5 +1,7 @@
 # Decisions of a node among nodes: no DPDK, no clock, no heap, no I/O.
 cluster_sources = files(
+  'address/choice.c',
+  'address/holder.c',
   'commands/command.c',
   'commands/command_debug.c',
   'commands/command_help.c',

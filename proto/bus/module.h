@@ -47,6 +47,8 @@ enum module_type {
 	MODULE_PROOF = 21,
 	MODULE_FIRST_PROOF = 22,
 	MODULE_HEARD_AT = 23,
+	/* It has a light header, and its own codec (service.h). */
+	MODULE_SERVICE = 24,
 	MODULE_TYPE_COUNT,
 };
 

@@ -11,7 +11,22 @@ struct packet_host {
 	struct address ipv6;       /* ADDRESS_NONE: the host has none */
 	uint8_t ipv6_prefix;
 	bool ipv6_assigned; /* duplicate address detection has succeeded (nd.h) */
+	/* The service address, as address and ipv6. It is known while another host has it, too. */
+	uint32_t service;
+	struct address service_ipv6;
 };
+
+/* Returns the host as it appears at its own addresses, or at the service address. */
+static inline struct packet_host
+host_at(const struct packet_host *host, bool at_service)
+{
+	struct packet_host seen = *host;
+	if (at_service) {
+		seen.address = host->service;
+		seen.ipv6 = host->service_ipv6;
+	}
+	return seen;
+}
 
 /* Returns the host's address of the same family as the peer's, or ADDRESS_NONE. */
 static inline struct address

@@ -88,6 +88,7 @@ parse_embedded(const uint8_t *ip, uint16_t len, uint32_t our_address, struct icm
 	const uint8_t *tcp = ip + header;
 	out->flow.local_port = load_be16(tcp);
 	out->flow.remote_port = load_be16(tcp + 2);
+	out->flow.at_service = false;
 	out->seq = load_be32(tcp + 4);
 	return ICMP_TCP_SOFT;
 }

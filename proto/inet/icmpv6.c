@@ -39,6 +39,7 @@ parse_error(const struct packet_host *host, const uint8_t *message, uint16_t len
 	const uint8_t *tcp = ip + IPV6_SIZE;
 	out->flow.local_port = load_be16(tcp);
 	out->flow.remote_port = load_be16(tcp + 2);
+	out->flow.at_service = false;
 	out->seq = load_be32(tcp + 4);
 	out->mtu = 0;
 	enum icmp_kind kind = kind_of_error(message[0], message[1]);

@@ -64,7 +64,9 @@ listens_to(const struct packet_host *host, struct address address)
 	struct address link_local = ipv6_link_local(host->mac.bytes);
 	return address_equal(address, link_local) || address_equal(address, ipv6_all_nodes) ||
 	       address_equal(address, ipv6_solicited_node(host->ipv6)) ||
-	       address_equal(address, ipv6_solicited_node(link_local));
+	       address_equal(address, ipv6_solicited_node(link_local)) ||
+	       (!address_is_none(host->service_ipv6) &&
+		address_equal(address, ipv6_solicited_node(host->service_ipv6)));
 }
 
 /* A packet to a group or from no address gets no error message (RFC 4443 2.4). at is an offset in
@@ -226,7 +228,9 @@ ipv6_parse(const struct packet_host *host, const uint8_t *frame, uint16_t len, u
 	/* Duplicate address detection has no source address. */
 	if (address_is_ipv4(source) || (!address_is_unicast(source) && !address_is_none(source)))
 		return PACKET_DROP_IP_SOURCE;
-	bool to_us = address_equal(destination, host->ipv6);
+	out->at_service =
+		address_equal(destination, host->service_ipv6) && !address_is_none(destination);
+	bool to_us = address_equal(destination, host->ipv6) || out->at_service;
 	if (!to_us && !listens_to(host, destination))
 		return PACKET_DROP_IP_DEST;
 	out->source = source;
@@ -243,7 +247,8 @@ ipv6_parse(const struct packet_host *host, const uint8_t *frame, uint16_t len, u
 	/* Neighbour discovery must see who else uses our address, also while that is tentative. */
 	if (kind == PACKET_ICMPV6 && icmpv6_is_about_link(frame[out->l4_offset]))
 		return kind;
-	if (address_equal(source, host->ipv6))
+	if (address_equal(source, host->ipv6) ||
+	    (out->at_service && address_equal(source, destination)))
 		return PACKET_DROP_IP_LAND;
 	return host->ipv6_assigned ? kind : PACKET_DROP_IPV6_TENTATIVE;
 }

@@ -17,6 +17,7 @@ proto_inet_sources = files(
   'routes.c',
   'rtt.c',
   'scoreboard.c',
+  'service_frames.c',
   'tcp.c',
   'tcp_config.c',
   'tcp_ecn.c',

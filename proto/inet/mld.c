@@ -5,7 +5,6 @@
 #include "proto/base/elapsed.h"
 #include "proto/inet/icmpv6.h"
 
-#define GROUPS_MAX    2
 #define GROUP_AT      8 /* in a query, and in an MLDv1 report */
 #define V1_SIZE       24
 #define V2_QUERY_SIZE 28
@@ -20,16 +19,29 @@ enum { RECORD_IS_EXCLUDE = 2, RECORD_TO_EXCLUDE = 4 }; /* no source is excluded 
 static const uint8_t router_alert[] = {PROTOCOL_ICMPV6, 0, 5, 2, 0, 0, 1, 0};
 
 #define MESSAGE_AT (ETHER_SIZE + IPV6_SIZE + sizeof(router_alert))
-static_assert(MESSAGE_AT + ICMP_SIZE + (size_t)GROUPS_MAX * RECORD_SIZE == MLD_FRAME_MAX,
+static_assert(MESSAGE_AT + ICMP_SIZE + (size_t)MLD_GROUPS_MAX * RECORD_SIZE == MLD_FRAME_MAX,
 	      "the longest report");
 
-/* Fills both places, and returns 1 if they are the same group. */
-static unsigned
-groups_of(const struct packet_host *host, struct address groups[GROUPS_MAX])
+static bool
+is_among(struct address group, const struct address *groups, unsigned count)
 {
-	groups[0] = ipv6_solicited_node(host->ipv6);
-	groups[1] = ipv6_solicited_node(ipv6_link_local(host->mac.bytes));
-	return address_equal(groups[0], groups[1]) ? 1 : 2;
+	for (unsigned i = 0; i < count; i++)
+		if (address_equal(group, groups[i]))
+			return true;
+	return false;
+}
+
+unsigned
+mld_groups(const struct packet_host *host, struct address groups[MLD_GROUPS_MAX])
+{
+	const struct address own[MLD_GROUPS_MAX] = {host->ipv6, ipv6_link_local(host->mac.bytes),
+						    host->service_ipv6};
+	unsigned count = 0;
+	for (unsigned i = 0; i < MLD_GROUPS_MAX && !address_is_none(own[i]); i++) {
+		groups[count] = ipv6_solicited_node(own[i]);
+		count += !is_among(groups[count], groups, count);
+	}
+	return count;
 }
 
 void
@@ -65,10 +77,8 @@ mld_input(struct mld *mld, const struct packet_host *host, const uint8_t *frame,
 		return false; /* RFC 3810 6.2 and 8.1 */
 	if (v1)
 		mld->v1_until_us = now_us + V1_ROUTER_US;
-	struct address groups[GROUPS_MAX], asked = ipv6_load(message + GROUP_AT);
-	groups_of(host, groups);
-	if (address_is_none(asked) || address_equal(asked, groups[0]) ||
-	    address_equal(asked, groups[1])) {
+	struct address groups[MLD_GROUPS_MAX], asked = ipv6_load(message + GROUP_AT);
+	if (address_is_none(asked) || is_among(asked, groups, mld_groups(host, groups))) {
 		uint64_t delay_us =
 			prng_below(prng, delay_max_ms(load_be16(message + 4), v1) * 1000 + 1);
 		mld->next_at_us = sooner(mld->next_at_us, now_us + delay_us);
@@ -122,12 +132,12 @@ mld_tick(struct mld *mld, const struct packet_host *host, uint64_t now_us,
 {
 	if (now_us < mld->next_at_us)
 		return 0;
-	struct address groups[GROUPS_MAX];
-	unsigned count = groups_of(host, groups);
+	struct address groups[MLD_GROUPS_MAX];
+	unsigned count = mld_groups(host, groups);
 	uint8_t type = mld->joins ? RECORD_TO_EXCLUDE : RECORD_IS_EXCLUDE;
 	bool v1 = now_us < mld->v1_until_us;
 	memset(frame, 0, MLD_FRAME_MAX);
-	uint16_t len = v1 ? report_v1(host, groups[mld->v1_sent++], frame)
+	uint16_t len = v1 ? report_v1(host, groups[mld->v1_sent++ % count], frame)
 			  : report_v2(host, groups, count, type, frame);
 	if (!v1 || mld->v1_sent >= count)
 		*mld = (struct mld){.next_at_us = UINT64_MAX, .v1_until_us = mld->v1_until_us};

@@ -107,8 +107,8 @@ nd_solicit(const struct packet_host *host, const struct neighbour_request *reque
 	return encode(host, &o, frame);
 }
 
-static uint16_t
-probe(const struct packet_host *host, struct address own, uint8_t frame[ND_FRAME_MAX])
+uint16_t
+nd_probe(const struct packet_host *host, struct address own, uint8_t frame[ND_FRAME_MAX])
 {
 	struct outgoing o = {.type = ICMPV6_SOLICITATION,
 			     .destination = ipv6_solicited_node(own),
@@ -116,10 +116,9 @@ probe(const struct packet_host *host, struct address own, uint8_t frame[ND_FRAME
 	return encode(host, &o, frame);
 }
 
-/* Tells the sender of asker, or all nodes if that is NULL, where our address is. */
-static uint16_t
-advertise(const struct packet_host *host, struct address own, const struct nd_message *asker,
-	  uint8_t frame[ND_FRAME_MAX])
+uint16_t
+nd_advertise(const struct packet_host *host, struct address own, const struct nd_message *asker,
+	     uint8_t frame[ND_FRAME_MAX])
 {
 	struct outgoing o = {.type = ICMPV6_ADVERTISEMENT,
 			     .flags = FLAG_OVERRIDE,
@@ -174,12 +173,12 @@ nd_tick(struct nd *nd, const struct packet_host *host, uint64_t now_us, uint8_t 
 	if (nd->state == ND_ASSIGNED) {
 		/* Neighbours may remember the address with the MAC of a former owner. */
 		nd->next_at_us = nd->sent < ADVERTISEMENTS ? now_us + RETRANS_US : UINT64_MAX;
-		return advertise(host, host->ipv6, NULL, frame);
+		return nd_advertise(host, host->ipv6, NULL, frame);
 	}
 	if (nd->sent < PROBES)
-		return probe(host, ipv6_link_local(host->mac.bytes), frame);
+		return nd_probe(host, ipv6_link_local(host->mac.bytes), frame);
 	nd->next_at_us = now_us + RETRANS_US;
-	return probe(host, host->ipv6, frame);
+	return nd_probe(host, host->ipv6, frame);
 }
 
 static bool
@@ -212,7 +211,7 @@ on_solicitation(const struct packet_host *host, struct neighbour_cache *cache,
 		const struct nd_message *in, uint64_t now_us, struct nd_outcome *out)
 {
 	out->reply_len =
-		advertise(host, in->target, address_is_none(in->source) ? NULL : in, out->reply);
+		nd_advertise(host, in->target, address_is_none(in->source) ? NULL : in, out->reply);
 	struct neighbour *entry = in->has_mac ? neighbour_add(cache, in->source, now_us) : NULL;
 	if (entry == NULL || (neighbour_is_known(entry) && !has_other_mac(entry, in)))
 		return;

@@ -62,3 +62,8 @@ void nd_input(struct nd *nd, const struct packet_host *host, struct neighbour_ca
 /* Writes the Neighbor Solicitation for a request of the cache, and returns its length. */
 uint16_t nd_solicit(const struct packet_host *host, const struct neighbour_request *request,
 		    uint8_t frame[ND_FRAME_MAX]);
+/* Writes the solicitation that tests whether an address is free, and returns its length. */
+uint16_t nd_probe(const struct packet_host *host, struct address own, uint8_t frame[ND_FRAME_MAX]);
+/* Tells the sender of asker, or all nodes if that is NULL, that the host has this address. */
+uint16_t nd_advertise(const struct packet_host *host, struct address own,
+		      const struct nd_message *asker, uint8_t frame[ND_FRAME_MAX]);

@@ -128,8 +128,8 @@ parse_icmp(const struct input *in, uint32_t l4_len, uint64_t pseudo, struct pack
 
 /* Checks source and destination. PACKET_TCP: they are valid. */
 static enum packet_kind
-check_addresses(const struct input *in, const struct packet *out, uint32_t source,
-		uint32_t destination, uint8_t protocol)
+check_addresses(const struct input *in, struct packet *out, uint32_t source, uint32_t destination,
+		uint8_t protocol)
 {
 	const struct packet_host *host = in->host;
 	if (source == host->address)
@@ -137,6 +137,13 @@ check_addresses(const struct input *in, const struct packet *out, uint32_t sourc
 	if (is_martian(host, source))
 		return rare(PACKET_DROP_IP_SOURCE);
 	bool to_us = destination == host->address;
+	out->at_service = false;
+	if (__builtin_expect(!to_us, false) && destination == host->service && destination != 0) {
+		if (source == destination)
+			return rare(PACKET_DROP_IP_LAND);
+		out->at_service = true;
+		to_us = true;
+	}
 	if (!to_us && !is_multicast(destination) && !is_broadcast(host, destination))
 		return rare(PACKET_DROP_IP_DEST);
 	if (protocol != PROTOCOL_TCP && protocol != PROTOCOL_ICMP)
@@ -460,4 +467,34 @@ packet_tcp6_headers(uint8_t *at, const struct packet_flow6 *flow, const struct t
 		checksum_store(tcp + 16, checksum_add(pseudo, tcp, l4_len));
 	else
 		checksum_store_raw(tcp + 16, pseudo);
+}
+
+uint16_t
+packet_tcp_frame(uint8_t *at, const struct packet_host *host, const struct flow *flow,
+		 struct ether_address mac, const struct tcp_segment *s, const uint8_t *payload)
+{
+	const struct packet_host own = host_at(host, flow->at_service);
+	bool ipv4 = address_is_ipv4(flow->remote);
+	uint16_t headers =
+		ipv4 ? packet_tcp_headers_size(&s->options) : packet_tcp6_headers_size(&s->options);
+	uint16_t len = (uint16_t)(headers + s->payload_len);
+	if (s->payload_len > 0)
+		memcpy(at + headers, payload, s->payload_len);
+	if (!ipv4) {
+		struct packet_flow6 to = {
+			own.mac, mac, own.ipv6, flow->remote, flow->local_port, flow->remote_port};
+		packet_tcp6_headers(at, &to, s, PACKET_SUM_COMPLETE);
+		return len;
+	}
+	struct packet_flow to = {.source_mac = own.mac,
+				 .destination_mac = mac,
+				 .source = own.address,
+				 .destination = address_to_ipv4(flow->remote),
+				 .source_port = flow->local_port,
+				 .destination_port = flow->remote_port,
+				 .ttl = IP_HOP_LIMIT};
+	packet_tcp_headers(at, &to, s, false);
+	packet_tcp_checksum(at + ETHER_SIZE + IP_SIZE, (uint16_t)(len - ETHER_SIZE - IP_SIZE),
+			    to.source, to.destination);
+	return len;
 }

@@ -15,6 +15,7 @@
 
 #include "proto/base/span.h"
 #include "proto/inet/arp.h"
+#include "proto/inet/flow.h"
 #include "proto/inet/host.h"
 #include "proto/inet/tcp.h"
 
@@ -66,6 +67,7 @@ struct packet {
 	bool router_alert;   /* IPv6 only: it has that hop-by-hop option */
 	struct address source;
 	uint16_t source_port, destination_port;
+	uint32_t at_service;     /* as in struct flow */
 	uint16_t l4_offset;      /* from the frame's first byte */
 	uint16_t payload_offset; /* TCP payload, ICMP message, or fragment data */
 	uint16_t payload_len;
@@ -82,6 +84,14 @@ struct packet {
 		} problem;                /* PACKET_DROP_IPV6_PROBLEM */
 	};
 };
+
+/* Returns the flow of a TCP segment. */
+static inline struct flow
+packet_flow_of(const struct packet *packet)
+{
+	return (struct flow){packet->source, packet->source_port, packet->destination_port,
+			     packet->at_service};
+}
 
 /* frame: len bytes in one piece. At least the headers must be in one piece; payload may continue
  * elsewhere only if l4 is vouched for: total is the frame's whole length. *out has offsets, not
@@ -147,3 +157,9 @@ packet_tcp6_headers_size(const struct tcp_options *options)
 /* Writes the Ethernet, IPv6 and TCP headers to at[0 .. packet_tcp6_headers_size()). */
 void packet_tcp6_headers(uint8_t *at, const struct packet_flow6 *flow, const struct tcp_segment *s,
 			 enum packet_sum sum);
+
+/* Writes a whole frame of either IP version for the neighbour with this MAC, and returns its
+ * length. payload has s->payload_len bytes. This is for segments without a connection. */
+uint16_t packet_tcp_frame(uint8_t *at, const struct packet_host *host, const struct flow *flow,
+			  struct ether_address mac, const struct tcp_segment *s,
+			  const uint8_t *payload);

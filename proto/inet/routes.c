@@ -1,16 +1,19 @@
 /* proto/inet/routes.c - a set-associative table with a sequence lock in each entry. */
 #include "proto/inet/routes.h"
 
+#include <stddef.h>
 #include <string.h>
 
 union contents {
 	struct {
 		struct flow key;
 		struct route route;
+		uint32_t zero;
 	};
 	uint64_t words[ROUTE_WORDS];
 };
-static_assert(sizeof(struct flow) + sizeof(struct route) == sizeof(union contents), "no padding");
+static_assert(offsetof(union contents, zero) + sizeof(uint32_t) == sizeof(union contents),
+	      "no padding");
 
 static uint32_t
 first_way(const struct routes *routes, const struct flow *key)

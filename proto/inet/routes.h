@@ -12,7 +12,7 @@
 
 #define ROUTES_MAX  8192
 #define ROUTES_WAYS 4 /* entries in which a key may be */
-#define ROUTE_WORDS 5
+#define ROUTE_WORDS 6
 
 struct route {
 	struct address hop; /* of either family; ADDRESS_NONE: only the kernel can send there */

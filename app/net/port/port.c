@@ -28,6 +28,7 @@
 #include "proto/base/counter.h"
 #include "proto/base/number.h"
 #include "proto/inet/ipv6.h"
+#include "proto/inet/mld.h"
 
 #define POOL_CACHE 256
 /* All caches together hold at most this share of a pool. It is less than what lies between "low"
@@ -327,17 +328,18 @@ wait_for_link(uint16_t port_id)
 	}
 }
 
-/* Neighbour discovery uses three multicast groups. A device whose filter does not take them is
+/* Neighbour discovery uses a few multicast groups. A device whose filter does not take them is
  * asked for all groups. One that has neither function usually has no filter. */
 static void
 join_groups(const struct port *port)
 {
-	const struct address groups[] = {ipv6_all_nodes, ipv6_solicited_node(port->plan.ipv6),
-					 ipv6_solicited_node(ipv6_link_local(port->mac))};
+	struct packet_host host = {.ipv6 = port->plan.ipv6, .service_ipv6 = port->service_ipv6};
+	struct address groups[MLD_GROUPS_MAX + 1] = {ipv6_all_nodes};
 	struct rte_ether_addr macs[countof(groups)];
-	for (size_t i = 0; i < countof(groups); i++)
+	memcpy(host.mac.bytes, port->mac, MAC_SIZE);
+	uint32_t count = 1 + mld_groups(&host, groups + 1);
+	for (size_t i = 0; i < count; i++)
 		memcpy(macs[i].addr_bytes, ipv6_group_mac(groups[i]).bytes, MAC_SIZE);
-	uint32_t count = countof(groups) - address_equal(groups[1], groups[2]);
 	int rc = rte_eth_dev_set_mc_addr_list(port->id, macs, count);
 	if (rc < 0)
 		rc = rte_eth_allmulticast_enable(port->id);
@@ -345,6 +347,17 @@ join_groups(const struct port *port)
 		log_warning("port %u refuses to receive multicast (%s), so IPv6 neighbours may not "
 			    "find this node. For a virtual function, set 'trust on' at its host",
 			    port->id, rte_strerror(-rc));
+}
+
+void
+port_set_service(struct port *port, struct address ipv6)
+{
+	if (address_equal(port->service_ipv6, ipv6))
+		return;
+	port->service_ipv6 = ipv6;
+	if (!port->uses_kernel && !port->halted && !port->plan.isolated &&
+	    !address_is_none(port->plan.ipv6))
+		join_groups(port);
 }
 
 /* A port may drop unicast frames for other addresses than its own, as net_tap does since DPDK

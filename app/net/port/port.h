@@ -57,6 +57,7 @@ struct port {
 	int rx_fds[PORT_QUEUES_MAX]; /* readable when frames wait; -1: not supported */
 	void (*tap_handler)(int);    /* net_tap: called before each burst (port.c) */
 	struct bond bond;
+	struct address service_ipv6; /* port_set_service() */
 	/* On a shared interface: a feed for each lcore, control's first. Else NULL. */
 	struct neighbour_feed *feeds;
 	struct port_queue queues[PORT_QUEUES_MAX];
@@ -80,6 +81,9 @@ int port_start_kernel(struct port *port, const struct port_plan *plan, uint16_t 
 		      char error[PORT_ERROR_MAX]);
 /* Makes sure that the port receives these TCP ports, as xdp_claim(). Only a shared one can fail. */
 bool port_claim(struct port *port, const uint16_t *ports, char error[PORT_ERROR_MAX]);
+/* Lets the port receive neighbour discovery for this service address, which may be ADDRESS_NONE.
+ * Main lcore. */
+void port_set_service(struct port *port, struct address ipv6);
 /* Closes the device, after all lcores have ended. The pools stay until EAL ends. */
 void port_stop(struct port *port);
 /* Begins a restart. The caller must keep all lcores off the queues until port_restart() has

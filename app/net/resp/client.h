@@ -55,6 +55,13 @@ enum client_cork : uint8_t {
 	CORK_OVER,  /* the wait is over: the next turn goes on with its commands */
 };
 
+/* These say where the reply to its last write at the service address is (receipts.h). */
+enum client_receipt : uint8_t {
+	RECEIPT_NONE,   /* the client has it, and is not linked by receipt_link */
+	RECEIPT_HELD,   /* it has no fence yet */
+	RECEIPT_QUEUED, /* it ends at receipt_position */
+};
+
 struct client {
 	struct conn *conn;
 	struct resp_parser parser;
@@ -98,6 +105,9 @@ struct client {
 	uint32_t blob_index;
 	size_t blob_filled;
 	uint64_t first_fence, batch_until_us; /* cork.c "One fence for a batch" */
+	enum client_receipt receipt;
+	uint32_t receipt_position;
+	TAILQ_ENTRY(client) receipt_link;
 	/* The rest is used only while its command is postponed. */
 	TAILQ_ENTRY(client) park_link;
 	uint64_t parked_at_us;

@@ -31,6 +31,7 @@ enum conn_flag {
 	CONN_CORKED = 512,      /* conn_cork() */
 	CONN_REPLICATES = 1024, /* conn_set_replicates() */
 	CONN_READS_ON = 2048,   /* conn_read_on() */
+	CONN_SERVICE = 0x1000,  /* conn_is_at_service() */
 	CONN_KERNEL = 0x2000,   /* conn_is_kernel() */
 	/* The two connections of a layer (conn_layer.h). They use the lists of stack->layers. */
 	CONN_UPPER = 0x4000,

@@ -67,6 +67,23 @@ conn_set_prompt(struct conn *conn)
 }
 
 bool
+conn_is_at_service(const struct conn *conn)
+{
+	return (conn->flags & CONN_SERVICE) != 0;
+}
+
+uint32_t
+conn_unacknowledged(const struct conn *conn)
+{
+	if ((conn->flags & CONN_UPPER) == 0 || layer_of(conn)->ended)
+		return conn->tx_bytes;
+	const struct layer *layer = layer_of(conn);
+	return conn->tx_bytes - layer->taken +
+	       (layer->lower != NULL ? conn_unacknowledged(layer->lower)
+				     : layer->provider->unacknowledged(layer));
+}
+
+bool
 conn_is_acknowledged(const struct conn *conn)
 {
 	if (conn->tx_bytes > 0 || (conn->flags & CONN_UPPER) == 0)
@@ -83,7 +100,9 @@ conn_local_address(const struct conn *conn)
 {
 	if (conn_is_kernel(conn))
 		return ((const struct upper *)conn)->local;
-	return host_address_for(&conn->stack->config.host, conn->head.remote_address);
+	const struct packet_host host =
+		host_at(&conn->stack->config.host, conn_is_at_service(conn));
+	return host_address_for(&host, conn->head.remote_address);
 }
 
 /* ---- life ---- */
@@ -114,6 +133,7 @@ layer_open(struct layer *layer, struct layer_provider *provider, struct conn *lo
 	if (lower == NULL || conn_is_kernel(lower))
 		conn->flags |= CONN_KERNEL;
 	if (lower != NULL) {
+		conn->flags |= lower->flags & CONN_SERVICE;
 		conn->head = lower->head;
 		conn->head.transport = TRANSPORT_TLS;
 		upper->local = conn_local_address(lower);
@@ -855,7 +875,7 @@ stack_is_rung(const struct stack *stack)
 		if (provider != NULL && (provider->has_backlog || atomic_load(&provider->rung)))
 			return true;
 	}
-	return false;
+	return service_is_due(stack);
 }
 
 /* ---- providers ---- */

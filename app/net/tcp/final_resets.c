@@ -21,6 +21,7 @@ final_resets_init(struct final_resets *final, const struct stack *stack)
 	final->host = stack->config.host;
 	final->notice_port = 0;
 	final->takes = NULL;
+	final->hears = NULL;
 	final->is_replaced = false;
 	nd_init(&final->nd);
 	neighbour_cache_init(&final->neighbours, &final->neighbour, 1, 0);
@@ -43,43 +44,10 @@ void
 final_resets_follow(struct final_resets *final, const struct stack *stack)
 {
 	final->host.mac = stack->config.host.mac;
+	final->host.service = stack->config.host.service;
+	final->host.service_ipv6 = stack->config.host.service_ipv6;
 	final->host.ipv6_assigned = stack_ipv6_state(stack) == ND_ASSIGNED;
 	final->nd.state = final->host.ipv6_assigned ? ND_ASSIGNED : ND_OFF;
-}
-
-struct destination {
-	struct flow flow;
-	struct ether_address mac;
-};
-
-static void
-write_segment(const struct packet_host *host, const struct destination *peer,
-	      const struct tcp_segment *segment, const uint8_t *payload, struct final_frame *out)
-{
-	const struct flow *flow = &peer->flow;
-	struct ether_address mac = peer->mac;
-	bool ipv4 = address_is_ipv4(flow->remote);
-	uint16_t headers = ipv4 ? packet_tcp_headers_size(&segment->options)
-				: packet_tcp6_headers_size(&segment->options);
-	memcpy(out->bytes + headers, payload, segment->payload_len);
-	out->len = (uint16_t)(headers + segment->payload_len);
-	if (!ipv4) {
-		struct packet_flow6 to = {host->mac,        mac,
-					  host->ipv6,       flow->remote,
-					  flow->local_port, flow->remote_port};
-		packet_tcp6_headers(out->bytes, &to, segment, PACKET_SUM_COMPLETE);
-		return;
-	}
-	struct packet_flow to = {.source_mac = host->mac,
-				 .destination_mac = mac,
-				 .source = host->address,
-				 .destination = address_to_ipv4(flow->remote),
-				 .source_port = flow->local_port,
-				 .destination_port = flow->remote_port,
-				 .ttl = IP_HOP_LIMIT};
-	packet_tcp_headers(out->bytes, &to, segment, false);
-	packet_tcp_checksum(out->bytes + ETHER_SIZE + IP_SIZE,
-			    (uint16_t)(out->len - ETHER_SIZE - IP_SIZE), to.source, to.destination);
 }
 
 void
@@ -87,10 +55,10 @@ final_resets_write(const struct final_resets *final, const struct conn *conn,
 		   const struct tcp_segment *segment, const uint8_t *payload,
 		   struct final_frame *out)
 {
-	const struct conn_head *head = &conn->head;
-	struct destination peer = {{head->remote_address, head->remote_port, head->local_port},
-				   conn->next_hop};
-	write_segment(&final->host, &peer, segment, payload, out);
+	struct flow flow;
+	stack_flow_key(conn, &flow);
+	out->len =
+		packet_tcp_frame(out->bytes, &final->host, &flow, conn->next_hop, segment, payload);
 }
 
 const struct conn *
@@ -133,7 +101,7 @@ final_resets_of(const struct final_resets *final, const struct final_resets_tabl
 static bool
 refuse(const struct final_resets *final, const struct packet *packet, struct final_frame *out)
 {
-	struct flow flow = {packet->source, packet->source_port, packet->destination_port};
+	const struct flow flow = packet_flow_of(packet);
 	struct tcp_segment reset;
 	if (final->takes != NULL && final->takes(final->owner, packet))
 		return false;
@@ -141,8 +109,8 @@ refuse(const struct final_resets *final, const struct packet *packet, struct fin
 		return false;
 	if (flow.local_port == final->notice_port) /* the first notice may have been lost */
 		reset.payload_len = STACK_NOTICE_LEN;
-	write_segment(&final->host, &(struct destination){flow, packet->source_mac}, &reset,
-		      final->notice, out);
+	out->len = packet_tcp_frame(out->bytes, &final->host, &flow, packet->source_mac, &reset,
+				    final->notice);
 	return true;
 }
 
@@ -150,6 +118,9 @@ static bool
 answer_arp(struct final_resets *final, const struct packet *packet, struct final_frame *out)
 {
 	struct arp_outcome outcome;
+	struct service_heard heard;
+	if (final->hears != NULL && service_heard_in_arp(&final->host, &packet->arp, &heard))
+		final->hears(final->owner, &heard);
 	arp_input(&final->host, &final->neighbours, &packet->arp, 0, &outcome);
 	final->is_replaced |= outcome.conflict;
 	if (outcome.reply)
@@ -166,9 +137,12 @@ answer_nd(struct final_resets *final, const uint8_t *frame, const struct packet 
 	struct icmp_error error;
 	struct nd_message message;
 	struct nd_outcome outcome;
+	struct service_heard heard;
 	if (icmpv6_parse(&final->host, frame, packet, &error) != ICMP_NEIGHBOUR ||
 	    !nd_decode(frame, packet, &message))
 		return false;
+	if (final->hears != NULL && service_heard_in_nd(&final->host, &message, &heard))
+		final->hears(final->owner, &heard);
 	if (message.is_advertisement || address_is_none(message.source)) {
 		final->is_replaced |= address_equal(message.target, final->host.ipv6) &&
 				      memcmp(&message.sender_mac, &final->host.mac,

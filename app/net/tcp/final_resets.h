@@ -7,6 +7,7 @@
 #pragma once
 #include <stdint.h>
 
+#include "app/net/tcp/service.h"
 #include "app/net/tcp/stack.h"
 
 #define FINAL_PAYLOAD_MAX 1460
@@ -25,6 +26,8 @@ struct final_resets {
 	uint8_t notice[STACK_NOTICE_LEN];
 	/* It sees each TCP segment first, and returns true if that is not to be refused. */
 	bool (*takes)(void *owner, const struct packet *packet); /* may be NULL */
+	/* It gets what other hosts say about the service address. It may be NULL too. */
+	void (*hears)(void *owner, const struct service_heard *heard);
 	void *owner;
 	bool is_replaced; /* another host has announced our address */
 	struct nd nd;
@@ -46,8 +49,8 @@ const struct conn *final_resets_conn(const struct final_resets_table *table, uin
 /* Call these two while the stack is whole. */
 void final_resets_init(struct final_resets *final, const struct stack *stack);
 struct final_resets_table final_resets_table_of(const struct stack *stack);
-/* Takes over what may have changed since final_resets_init(): the MAC, and the IPv6 address's
- * state. */
+/* Takes over what may have changed since final_resets_init(): the MAC, the service address, and
+ * the IPv6 address's state. */
 void final_resets_follow(struct final_resets *final, const struct stack *stack);
 
 /* Returns whether the connection at index leads to another node. */

@@ -124,6 +124,9 @@ void
 link_input_arp(struct stack *stack, const struct arp_packet *arp)
 {
 	struct arp_outcome outcome;
+	struct service_heard heard;
+	if (service_heard_in_arp(&stack->config.host, arp, &heard))
+		service_hear(stack, &heard);
 	arp_input(&stack->config.host, &stack->neighbours, arp, stack->now_us, &outcome);
 	count_once(stack, &stack->counters.arp_conflicts, outcome.conflict);
 	if (outcome.reply)
@@ -140,8 +143,11 @@ link_input_nd(struct stack *stack, const uint8_t *frame, const struct packet *pa
 {
 	struct nd_message message;
 	struct nd_outcome outcome;
+	struct service_heard heard;
 	if (!nd_decode(frame, packet, &message))
 		return false;
+	if (service_heard_in_nd(&stack->config.host, &message, &heard))
+		service_hear(stack, &heard);
 	nd_input(&stack->nd, &stack->config.host, &stack->neighbours, &message, stack->now_us,
 		 &outcome);
 	count_once(stack, &stack->counters.ipv6_conflicts, outcome.conflict);

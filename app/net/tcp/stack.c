@@ -26,7 +26,8 @@ flow_hash(const struct stack *stack, const struct flow *key)
 {
 	const uint64_t *secret = stack->config.secret;
 	uint64_t network = load_le64(key->remote.bytes), host = load_le64(key->remote.bytes + 8);
-	uint64_t ports = (uint64_t)key->local_port << 16 | key->remote_port;
+	uint64_t ports = (uint64_t)key->at_service << 32 | (uint64_t)key->local_port << 16 |
+			 key->remote_port;
 	unsigned __int128 product =
 		(unsigned __int128)(host ^ secret[0]) *
 		(((ports * 0x9e3779b97f4a7c15ull) ^ secret[1]) + network * secret[0]);
@@ -380,7 +381,8 @@ stack_flow_key(const struct conn *conn, struct flow *key)
 {
 	*key = (struct flow){.remote = conn->head.remote_address,
 			     .remote_port = conn->head.remote_port,
-			     .local_port = conn->head.local_port};
+			     .local_port = conn->head.local_port,
+			     .at_service = conn_is_at_service(conn)};
 }
 
 static void
@@ -420,7 +422,8 @@ stack_conn_new(struct stack *stack, const struct flow *key, void *user)
 	STAILQ_REMOVE_HEAD(&stack->free, dirty_link);
 	memset(conn, 0, sizeof(*conn));
 	conn->stack = stack;
-	conn->flags = CONN_IN_USE;
+	conn->flags = CONN_IN_USE | (key->at_service ? CONN_SERVICE : 0);
+	stack->service_conns += key->at_service;
 	conn->timer_at_us = TCP_NEVER;
 	conn->neighbour_generation = stack->neighbours.generation - 1;
 	conn->head = (struct conn_head){.user = user,
@@ -457,6 +460,8 @@ stack_conn_end(struct conn *conn, uint8_t reason)
 		return;
 	conn->flags |= CONN_ENDED;
 	conn->head.end = reason;
+	if (conn_is_at_service(conn))
+		service_conn_ended(conn);
 	stack_conn_not_half_open(conn);
 	if (conn->timer_at_us != TCP_NEVER) {
 		wheel_cancel(&stack->wheel, &conn->timer);
@@ -723,6 +728,8 @@ stack_tick(struct stack *stack, uint64_t now_us)
 		stack_conn_dirty(conn);
 	}
 	layers_tick(stack);
+	if (unlikely(service_is_due(stack)))
+		stack_follow_service(stack);
 	time_wait_tick(stack);
 	if (unlikely(stack->upkeep_at_us <= now_us))
 		upkeep(stack);

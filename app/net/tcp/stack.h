@@ -37,6 +37,7 @@ struct allocator;
 struct neighbour_feed;
 struct rte_mbuf;
 struct rte_mempool;
+struct service_shared;
 struct stack;
 struct conn;
 
@@ -84,6 +85,7 @@ struct stack_config {
 	/* If set, the kernel has the same addresses. The stack then takes neighbours and routes
 	 * from it, in place of ARP, neighbour discovery and the gateways. */
 	struct neighbour_feed *feed;
+	struct service_shared *service; /* NULL: the node cannot have a service address */
 };
 
 /* Sets host and the gateways. */
@@ -203,6 +205,7 @@ conn_head(struct conn *conn)
 
 /* Returns whether a socket of the kernel carries it, with or without TLS. */
 bool conn_is_kernel(const struct conn *conn);
+bool conn_is_at_service(const struct conn *conn); /* its local address is the service address */
 /* An outgoing connection of the kernel has this address and local_port from CONN_CONNECTED on. */
 struct address conn_local_address(const struct conn *conn);
 
@@ -252,8 +255,10 @@ void conn_reference_labelled(struct conn *conn, struct conn_label *label, struct
 bool conn_has_its_share(const struct conn *conn);
 /* Unacknowledged and unsent bytes. */
 uint32_t conn_queued(const struct conn *conn);
-/* Returns whether the peer has acknowledged all bytes. conn_queued() omits those that a socket of
- * the kernel has taken, so for such a connection this makes a system call. */
+/* Returns the bytes that the peer has not acknowledged; with TLS, a few more. conn_queued() omits
+ * those that a socket of the kernel has taken, so for such a socket this makes a system call. */
+uint32_t conn_unacknowledged(const struct conn *conn);
+/* Returns whether there are none, and no layer has lost some by its end. */
 bool conn_is_acknowledged(const struct conn *conn);
 /* Returns how many of the queued bytes have never been sent. */
 uint32_t conn_unsent(const struct conn *conn);

@@ -48,12 +48,30 @@ refuse(struct stack *stack, const struct packet *packet)
 	struct tcp_segment reset;
 	if (!tcp_reset_for(&packet->segment, &reset))
 		return;
-	if (!icmp_allow(&stack->reset_bucket, &stack->prng, stack->now_us)) {
+	bool is_free = packet->at_service && atomic_load(&stack->config.service->resets_are_free);
+	if (!is_free && !icmp_allow(&stack->reset_bucket, &stack->prng, stack->now_us)) {
 		counter_add(&stack->counters.resets_limited, 1); /* ATTACKS.md 32 */
 		return;
 	}
 	counter_add(&stack->counters.resets_sent, 1);
 	stack_reply_segment(stack, packet, &reset);
+}
+
+/* For a segment at the service address that has no connection. Returns whether it may open one. The
+ * control lcore's ports are closed there. */
+static bool
+service_admits(struct stack *stack, const struct packet *packet)
+{
+	struct service_shared *service = stack->config.service;
+	enum service_mode mode = atomic_load(&service->mode);
+	bool has_clients = stack->config.self != 0;
+	if (mode == SERVICE_SERVES && has_clients)
+		return true;
+	if (mode == SERVICE_SERVES || mode == SERVICE_REFUSES)
+		refuse(stack, packet);
+	else if (has_clients)
+		service_note_syn(&service->tables[stack->config.self - 1].syns, packet);
+	return false;
 }
 
 /* timed: the peer sends timestamps; else our timestamp offset is not needed. */
@@ -126,7 +144,7 @@ open_from_cookie(struct stack *stack, const struct tcp_segment *s, const struct 
 static __rte_cold bool
 switch_to_cookie(struct conn *conn, const struct packet *packet)
 {
-	const struct flow key = {packet->source, packet->source_port, packet->destination_port};
+	const struct flow key = packet_flow_of(packet);
 	struct tcp_segment syn;
 	if ((conn->flags & CONN_PASSIVE) == 0 || packet->segment.seq != conn->tcp.rcv_nxt ||
 	    !returns_cookie(conn->stack, &packet->segment, &key, &syn))
@@ -240,12 +258,14 @@ input_time_wait(struct stack *stack, const struct packet *packet, const struct f
 /* ---- segments of a connection ---- */
 
 static void
-report_events(struct conn *conn, uint8_t events)
+report_events(struct conn *conn, const struct packet *packet, uint8_t events)
 {
 	struct stack *stack = conn->stack;
 	if (events & TCP_EVENT_ESTABLISHED) {
 		bool passive = (conn->flags & CONN_PASSIVE) != 0;
 		stack_conn_not_half_open(conn);
+		if (conn_is_at_service(conn))
+			service_conn_established(conn, packet);
 		if (passive && !(stack_source_allows(conn) && layers_accept(conn)))
 			return;
 		_Atomic uint64_t *counter =
@@ -320,7 +340,7 @@ input_conn(struct conn *conn, struct rte_mbuf *m, struct packet *packet)
 		stack_conn_ready(conn, CONN_WRITABLE);
 	}
 	if (accept.events & ~(unsigned)TCP_EVENT_ACKED)
-		report_events(conn, accept.events);
+		report_events(conn, packet, accept.events);
 	if (accept.take > 0 && (conn->flags & CONN_ENDED) == 0) {
 		uint16_t offset = packet->payload_offset;
 		if (unlikely(accept.take != packet->segment.payload_len))
@@ -335,25 +355,38 @@ input_conn(struct conn *conn, struct rte_mbuf *m, struct packet *packet)
 	return rest;
 }
 
+/* The burst's lookup has found no connection. Returns one that has been opened since, or that the
+ * segment's cookie opens. Otherwise it handles the segment. */
+static struct conn *
+input_stranger(struct stack *stack, const struct packet *packet, const struct flow *key)
+{
+	void *found = NULL;
+	rte_hash_lookup_with_hash_data(stack->flows, key, flow_hash(stack, key), &found);
+	if (found != NULL && !flow_is_time_wait(found))
+		return found;
+	if (key->at_service && !service_admits(stack, packet))
+		return NULL;
+	if (found != NULL) {
+		input_time_wait(stack, packet, key, flow_time_wait(found));
+		return NULL;
+	}
+	const struct listener *l = stack_listener(stack, key->remote, key->local_port);
+	struct conn *conn =
+		l != NULL ? open_from_cookie(stack, &packet->segment, key, l->user) : NULL;
+	if (conn == NULL)
+		input_unknown(stack, packet, key, 0);
+	return conn;
+}
+
 /* Takes ownership of m. */
 static void
 input_segment(struct stack *stack, struct rte_mbuf *m, struct packet *packet,
 	      const struct flow *key, void *found)
 {
-	if (unlikely(found == NULL || flow_is_time_wait(found))) {
-		found = NULL;
-		rte_hash_lookup_with_hash_data(stack->flows, key, flow_hash(stack, key), &found);
-		const struct listener *l = stack_listener(stack, key->remote, key->local_port);
-		if (found == NULL && l != NULL)
-			found = open_from_cookie(stack, &packet->segment, key, l->user);
-		if (found == NULL)
-			input_unknown(stack, packet, key, 0);
-		else if (flow_is_time_wait(found))
-			input_time_wait(stack, packet, key, flow_time_wait(found));
-		if (found == NULL || flow_is_time_wait(found)) {
-			rte_pktmbuf_free(m);
-			return;
-		}
+	if (unlikely(found == NULL || flow_is_time_wait(found)) &&
+	    (found = input_stranger(stack, packet, key)) == NULL) {
+		rte_pktmbuf_free(m);
+		return;
 	}
 	while (m != NULL) /* as often as there are runs out of order, at most, and once more */
 		m = input_conn(found, m, packet);
@@ -448,11 +481,10 @@ static __rte_cold void
 prepare_control(struct stack *stack, const struct rte_mbuf *m, struct packet *packet)
 {
 	struct tcp_segment *s = &packet->segment;
-	const struct flow flow = {packet->source, packet->source_port, packet->destination_port};
 	if (s->flags & TCP_RST)
 		stack_keep_notice(stack, m, packet);
 	else
-		neighbour_limit_mss(stack, flow, &s->options.mss);
+		neighbour_limit_mss(stack, packet_flow_of(packet), &s->options.mss);
 }
 
 /* Handles everything but TCP at once; TCP segments are collected. Returns whether a run may
@@ -514,10 +546,7 @@ static void
 burst_hash(const struct stack *stack, struct burst *b)
 {
 	for (size_t i = 0, count = b->count; i < count; i++) {
-		const struct packet *packet = &b->packets[i];
-		b->keys[i] = (struct flow){.remote = packet->source,
-					   .remote_port = packet->source_port,
-					   .local_port = packet->destination_port};
+		b->keys[i] = packet_flow_of(&b->packets[i]);
 		b->hashes[i] = flow_hash(stack, &b->keys[i]);
 		rte_prefetch0(&stack->recent[b->hashes[i] & stack->recent_mask]);
 	}

@@ -10,6 +10,7 @@
 #include "app/net/tcp/conn_layer_internal.h"
 #include "app/net/tcp/pin.h"
 #include "app/net/tcp/reassembly.h"
+#include "app/net/tcp/service.h"
 #include "app/net/tcp/sources.h"
 #include "app/net/tcp/stack.h"
 #include "proto/base/counter.h"
@@ -43,7 +44,7 @@
 /* A connection that has had a segment lately is found here, without the flow table. Others share
  * its place, and it goes when the connection ends. */
 struct recent_flow {
-	struct flow key;
+	alignas(32) struct flow key;
 	uint32_t conn; /* of stack->conns, counted from 1; 0: none */
 };
 
@@ -53,7 +54,7 @@ struct listener {
 	void *user;
 };
 
-struct time_wait { /* 56 bytes: a connection in TIME-WAIT keeps no more */
+struct time_wait { /* 64 bytes: a connection in TIME-WAIT keeps no more */
 	struct flow key;
 	bool used;
 	struct tcp_time_wait tcp;
@@ -148,6 +149,9 @@ struct stack {
 	uint64_t feed_at_us;
 	uint32_t feed_pause_us;
 	uint32_t routes_generation; /* of the feed's routes, when it was last read */
+	/* service.c */
+	uint32_t service_orders, service_ends; /* those of config.service that it has obeyed */
+	uint32_t service_conns;                /* at the service address, and not ended */
 	/* path_mtu.c */
 	uint64_t paths_until_us; /* when the newest of them expires */
 	struct narrow_path paths[STACK_PATHS_MAX];
@@ -179,6 +183,22 @@ stack_conn_number(const struct stack *stack, const struct conn *conn)
 	uintptr_t index = ((uintptr_t)conn - (uintptr_t)stack->conns) / sizeof(*conn);
 	return index < stack->config.conn_share ? (uint32_t)index + 1 : 0;
 }
+
+/* service.c. Returns whether stack_follow_service() has work. */
+static inline bool
+service_is_due(const struct stack *stack)
+{
+	const struct service_shared *service = stack->config.service;
+	return service != NULL && atomic_load(&service->orders) != stack->service_orders;
+}
+
+/* Returns whether the stack takes new connections and pings at the service address. */
+bool service_is_served(const struct stack *stack);
+/* These two are for the connections at that address. packet has completed the handshake. */
+void service_conn_established(struct conn *conn, const struct packet *packet);
+void service_conn_ended(struct conn *conn);
+/* Passes a message about that address on to the control lcore. */
+void service_hear(struct stack *stack, const struct service_heard *heard);
 
 /* Flow table. */
 uint32_t flow_hash(const struct stack *stack, const struct flow *key);

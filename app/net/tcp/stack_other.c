@@ -128,12 +128,12 @@ send_fragments(struct stack *stack, const uint8_t *frame, uint16_t len, struct a
 static void
 answer_echo(struct stack *stack, uint8_t *frame, const struct packet *packet)
 {
-	const struct packet_host *host = &stack->config.host;
+	const struct packet_host host = host_at(&stack->config.host, packet->at_service);
 	uint16_t len = (uint16_t)(packet->payload_offset + packet->payload_len);
 	struct rte_mbuf *m;
 	if (!address_is_ipv4(packet->source))
-		len = icmpv6_echo_reply(host, frame, packet);
-	else if (!icmp_echo_reply(frame, len, host->mac.bytes, host->address))
+		len = icmpv6_echo_reply(&host, frame, packet);
+	else if (!icmp_echo_reply(frame, len, host.mac.bytes, host.address))
 		return;
 	if (len > ETHER_SIZE + stack->config.mtu) {
 		send_fragments(stack, frame, len, packet->source);
@@ -157,13 +157,16 @@ report_problem(struct stack *stack, const uint8_t *frame, uint16_t len, const st
 static void
 input_icmp(struct stack *stack, uint8_t *frame, const struct packet *packet)
 {
-	const struct packet_host *host = &stack->config.host;
+	const struct packet_host host = host_at(&stack->config.host, packet->at_service);
 	struct icmp_error error;
 	enum icmp_kind kind = address_is_ipv4(packet->source)
 				      ? icmp_parse(frame + packet->payload_offset,
-						   packet->payload_len, host->address, &error)
-				      : icmpv6_parse(host, frame, packet, &error);
-	if (kind == ICMP_ECHO_REQUEST && !may_answer(stack))
+						   packet->payload_len, host.address, &error)
+				      : icmpv6_parse(&host, frame, packet, &error);
+	error.flow.at_service = packet->at_service;
+	if (kind == ICMP_ECHO_REQUEST && packet->at_service && !service_is_served(stack))
+		kind = ICMP_DROP_TYPE;
+	else if (kind == ICMP_ECHO_REQUEST && !may_answer(stack))
 		kind = ICMP_DROP_RATE;
 	else if (kind == ICMP_ECHO_REQUEST)
 		answer_echo(stack, frame, packet);

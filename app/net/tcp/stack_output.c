@@ -39,6 +39,7 @@ struct peer {
 	const struct address *address;
 	const struct ether_address *mac;
 	uint16_t remote_port, local_port;
+	bool at_service;
 };
 
 static inline struct peer
@@ -46,7 +47,7 @@ peer_of(const struct conn *conn)
 {
 	const struct conn_head *head = &conn->head;
 	return (struct peer){&head->remote_address, &conn->next_hop, head->remote_port,
-			     head->local_port};
+			     head->local_port, (conn->flags & CONN_SERVICE) != 0};
 }
 
 /* m has payload at CHUNK_PAYLOAD_OFFSET, all that there is unless the frame is a long one. Makes
@@ -75,7 +76,7 @@ write_ipv4(const struct packet_host *host, struct rte_mbuf *m, struct peer peer,
 {
 	const struct packet_flow flow = {.source_mac = host->mac,
 					 .destination_mac = *peer.mac,
-					 .source = host->address,
+					 .source = peer.at_service ? host->service : host->address,
 					 .destination = address_to_ipv4(*peer.address),
 					 .source_port = peer.local_port,
 					 .destination_port = peer.remote_port,
@@ -97,7 +98,8 @@ write_ipv6(const struct packet_host *host, struct rte_mbuf *m, struct peer peer,
 {
 	const struct packet_flow6 flow = {.source_mac = host->mac,
 					  .destination_mac = *peer.mac,
-					  .source = host->ipv6,
+					  .source =
+						  peer.at_service ? host->service_ipv6 : host->ipv6,
 					  .destination = *peer.address,
 					  .source_port = peer.local_port,
 					  .destination_port = peer.remote_port};
@@ -124,7 +126,7 @@ stack_reply_segment(struct stack *stack, const struct packet *packet,
 	/* The reply goes to the MAC that the packet came from: a host without a connection must not
 	 * make us ask for neighbours. */
 	struct peer peer = {&packet->source, &packet->source_mac, packet->source_port,
-			    packet->destination_port};
+			    packet->destination_port, packet->at_service};
 	struct rte_mbuf *m = rte_pktmbuf_alloc(stack->config.control);
 	if (m == NULL) {
 		counter_add(&stack->counters.no_mbuf, 1);

@@ -111,6 +111,7 @@ tail_input(struct tail *tail, const struct packet *packet, uint64_t now_us)
 	struct tcp_accept accept;
 	if (packet->source_port != head->remote_port ||
 	    packet->destination_port != head->local_port ||
+	    packet->at_service != conn_is_at_service(&tail->conn) ||
 	    !address_equal(packet->source, head->remote_address))
 		return false;
 	tcp_input(&tail->conn.tcp, &packet->segment, now_us, &accept);

@@ -83,6 +83,14 @@ struct cluster_hooks { /* towards the data lcores; they may queue, but neither w
 	bool (*has_keys)(void *owner, uint16_t slot); /* likewise */
 };
 
+/* Messages about the service address pass the cluster by, so they can decide no election. */
+struct cluster_service {
+	/* It may be NULL. The view has no facts, and payload is valid only during the call. */
+	void (*on_message)(void *owner, const struct cluster *c, uint32_t sender,
+			   struct span payload);
+	void *owner;
+};
+
 struct cluster_node_options {
 	unsigned number; /* of the node in this process: 0, if it is the only one */
 	uint8_t data_lcores;
@@ -98,6 +106,7 @@ struct cluster_node_options {
 	struct stack *stack; /* listens on the bus port */
 	struct idle *idle;   /* the control lcore's */
 	struct bus_guest guest;
+	struct cluster_service service;
 	struct repl_facts *facts;
 	struct peers *peers; /* is kept up to date; may be NULL */
 	struct server_group *group;
@@ -139,6 +148,8 @@ bool cluster_node_may_publish(const struct cluster_node *node);
 /* Sends a message to every node, or to our shard. The texts are copied. */
 void cluster_node_publish(struct cluster_node *node, bool shard, struct span channel,
 			  struct span text);
+/* Sends a payload of proto/bus/service.h, which is copied. */
+void cluster_node_send_service(struct cluster_node *node, bus_link link, struct span payload);
 /* Reports that all data lcores have answered the quiesce request with this number. */
 void cluster_node_quiesced(struct cluster_node *node, uint64_t number);
 

@@ -80,8 +80,8 @@ struct cluster_node {
 	uint64_t full_logged, full_log_at_ms; /* see watch_node_limit() */
 	uint64_t unix_ms;                     /* the wall clock at now_ms; see set_time() */
 	uint64_t quiesce_asked, quiesce_answered;
-	/* Writes are paused once pause_quiesce is answered. */
-	uint64_t pause_until_ms, pause_quiesce;
+	/* Writes are paused once pause_quiesce is answered, and their replies have arrived. */
+	uint64_t pause_began_ms, pause_until_ms, pause_quiesce;
 	bool paused_seen; /* a step knows that writes are paused */
 	bool begun;
 	bool tls_cluster, tls_replication; /* as effects_follow_tls() saw them last */

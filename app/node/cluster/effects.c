@@ -78,6 +78,7 @@ static void
 pause_writes(struct cluster_node *node, uint64_t until_ms)
 {
 	const struct cluster_hooks *hooks = &node->of.hooks;
+	node->pause_began_ms = node->now_ms;
 	node->pause_until_ms = until_ms;
 	node->paused_seen = false;
 	hooks->pause(hooks->owner, until_ms);

@@ -13,8 +13,10 @@
 #include "app/net/tcp/final_resets.h"
 #include "app/node/cluster/notice_calls.h"
 #include "app/node/cluster/notice_socket.h"
+#include "app/node/keeper/last_address.h"
 #include "app/node/keeper/last_streams.h"
 #include "app/node/loop/node.h"
+#include "app/node/service_address/service.h"
 
 #define BURST 32
 
@@ -67,6 +69,8 @@ struct keeper_steps {
 	uint64_t stall_us;
 	bool has_reset_clients;
 	struct last_streams streams;
+	const struct service_shared *service; /* NULL: there is none, or the node is forgotten */
+	struct last_address address;
 };
 
 static struct socket_table *
@@ -84,6 +88,8 @@ note_node(struct keeper_steps *a, struct local_node *node)
 	a->wire = &node->wire;
 	a->stack = node->data[0]->stack;
 	final_resets_init(&a->final, a->stack);
+	if (node->address_service != NULL)
+		a->service = address_service_shared(node->address_service);
 	if (node->cluster != NULL) {
 		a->repl = node->repl;
 		a->token = node->token;
@@ -127,10 +133,20 @@ keeper_steps_prepare(struct local_node *node)
 	return a;
 }
 
+/* Takes over what the node has changed since its start. */
+static void
+follow_node(struct keeper_steps *a)
+{
+	final_resets_follow(&a->final, a->stack);
+	if (a->service != NULL)
+		a->address.mode = atomic_load(&a->service->mode);
+}
+
 void
 keeper_steps_forget_node(struct keeper_steps *a)
 {
-	final_resets_follow(&a->final, a->stack);
+	follow_node(a);
+	a->service = NULL;
 	if (a->begun_us == 0)
 		a->refuse_us = a->brief_us;
 	a->lcore_count = 0;
@@ -194,7 +210,9 @@ reset_table(struct keeper_steps *a, const struct final_resets_table *table, bool
 	flush(a);
 	uint32_t used = RTE_MIN(table->count + table->more_count, *table->touched);
 	for (uint32_t i = 0; i < used && a->is_ready; i++) {
-		if (final_resets_is_peer(table, i) != peers)
+		if (final_resets_is_peer(table, i) != peers ||
+		    (!peers && last_address_yields(&a->address) &&
+		     conn_is_at_service(final_resets_conn(table, i))))
 			continue;
 		const struct final_resets_table one = {
 			.conns = last_streams_current(&a->streams, final_resets_conn(table, i)),
@@ -280,8 +298,27 @@ takes_segment(void *steps, const struct packet *packet)
 {
 	struct keeper_steps *a = steps;
 	return last_streams_input(&a->streams, packet, a->now_us) ||
+	       last_address_takes(&a->address, packet) ||
 	       (!a->has_reset_clients && packet->destination_port != a->bus_port &&
 		(packet->segment.flags & TCP_SYN) == 0);
+}
+
+static void
+hears_of_address(void *steps, const struct service_heard *heard)
+{
+	struct keeper_steps *a = steps;
+	last_address_hear(&a->address, heard, a->now_us);
+}
+
+/* The clients at the service address are reset with all others, but not before their time. */
+static void
+follow_address(struct keeper_steps *a, uint64_t us)
+{
+	struct final_frame tickle;
+	if (last_address_ends_clients(&a->address, a->now_us, us >= a->refuse_us))
+		a->clients_at_us = us;
+	while (last_address_tickle(&a->address, &a->final.host, &tickle))
+		send_frame(a, &tickle);
 }
 
 /* The bus comes first, so that a fault in a stream cannot keep the notice back. */
@@ -291,11 +328,13 @@ begin(struct keeper_steps *a)
 	a->begun_us = a->now_us;
 	a->peers_at_us = PEERS_AGAIN_US;
 	a->final.takes = takes_segment;
+	a->final.hears = hears_of_address;
 	a->final.owner = a->streams.owner = a;
 	a->streams.final = &a->final;
 	a->streams.send = send_frame;
 	if (a->stack != NULL)
-		final_resets_follow(&a->final, a->stack);
+		follow_node(a);
+	last_address_begin(&a->address, a->now_us);
 	if (a->repl != NULL)
 		write_notice(a);
 	if (a->calls != NULL) {
@@ -354,13 +393,14 @@ keeper_steps_turn(struct keeper_steps *a)
 	uint64_t us = a->now_us - a->begun_us;
 	if (a->calls != NULL)
 		notice_calls_send(a->calls, a->final.notice);
-	reset_if_due(a, us);
 	bool has_received = receive(a);
+	if (a->final.is_replaced)
+		keeper_steps_hurry(a);
+	follow_address(a, us);
+	reset_if_due(a, us);
 	bool has_sent =
 		last_streams_turn(&a->streams, a->now_us, us < a->limit_us ? a->stall_us : 0);
 	flush(a);
-	if (a->final.is_replaced)
-		keeper_steps_hurry(a);
 	if (us >= a->refuse_us && a->has_reset_clients && a->streams.open_count == 0)
 		return KEEPER_STEPS_OVER;
 	if (has_sent)

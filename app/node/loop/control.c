@@ -26,6 +26,7 @@
 #include "app/node/loop/data.h"
 #include "app/node/loop/node.h"
 #include "app/node/sentinel/port.h"
+#include "app/node/service_address/service.h"
 #include "app/sys/process/service.h"
 #include "app/sys/process/stopping.h"
 #include "app/sys/threads/crash.h"
@@ -392,6 +393,8 @@ turn_stack(struct local_node *node, uint64_t now_us)
 		stop(node);
 	}
 	control_calls_turn(&node->control_calls, now_us);
+	if (node->address_service != NULL)
+		address_service_turn(node->address_service);
 	if (node->sentinel != NULL)
 		sentinel_port_turn(node->sentinel, now_us);
 	return transmit(node, now_us) || received > 0;
@@ -429,6 +432,7 @@ work_is_waiting(void *control_node)
 	const struct local_node *node = control_node;
 	return mail_waiting(node->mailboxes, 0) || rewrite_waiting(&node->rewrite) ||
 	       (node->sentinel != NULL && sentinel_port_has_work(node->sentinel)) ||
+	       (node->address_service != NULL && address_service_has_work(node->address_service)) ||
 	       (node->control_stack != NULL &&
 		(wire_waiting(&node->wire, 0) || stack_is_rung(node->control_stack) ||
 		 cluster_node_waiting(node->cluster) ||
@@ -444,6 +448,8 @@ rest(struct local_node *node, uint64_t now_us)
 		uint64_t at = stack_next_at(node->control_stack);
 		uint64_t cluster_at = cluster_node_next_at(node->cluster);
 		at = cluster_at < at ? cluster_at : at;
+		if (node->address_service != NULL)
+			at = RTE_MIN(at, address_service_next_at(node->address_service));
 		sleep_us = at <= now_us ? 0 : at - now_us;
 		if (sleep_us > CONTROL_REST_US)
 			sleep_us = CONTROL_REST_US;

@@ -27,6 +27,8 @@
 #include "app/node/loop/data.h"
 #include "app/node/requests/post.h"
 #include "app/node/sentinel/port.h"
+#include "app/node/sentinel/view.h"
+#include "app/node/service_address/service.h"
 #include "app/sys/memory/arena.h"
 #include "app/sys/memory/mapping.h"
 #include "app/sys/memory/shared.h"
@@ -38,6 +40,7 @@
 #include "app/sys/threads/ipc/relax.h"
 #include "app/sys/threads/log.h"
 #include "app/sys/threads/tsan.h"
+#include "cluster/core/view.h"
 #include "proto/inet/neighbour_feed.h"
 
 /* Memory of each data lcore that keys cannot take, so that there is always some for buffers. */
@@ -96,6 +99,8 @@ stack_settings(struct local_node *node, unsigned lcore, struct stack_config *out
 		.feed = port->feeds != NULL ? &port->feeds[lcore] : NULL,
 		.user_size = lcore == 0 ? 0 : CLIENT_HOT_SIZE,
 	};
+	if (node->address_service != NULL)
+		out->service = address_service_shared(node->address_service);
 	stack_config_addresses(out, port->mac, &config->networks);
 	tcp_config_defaults(&out->tcp, out->mtu);
 	out->tcp.wscale = 9; /* for windows of up to 32 MB, as in Linux */
@@ -572,6 +577,32 @@ create_sentinel(struct local_node *node)
 }
 
 static int
+create_address_service(struct local_node *node)
+{
+	node->address_service = address_service_create(&(struct address_service_options){
+		.config = node->config,
+		.clock = &node->clock,
+		.wire = &node->wire,
+		.allocator = &node->listeners.bus_allocator,
+		.control_idle = &node->control_idle,
+		.data_idles = node->data_idles,
+		.data_lcores = node->data_count,
+		.places = node->config->maxclients + NODE_CONN_SPARE,
+	});
+	return node->address_service != NULL ? 0 : -ENOMEM;
+}
+
+/* The facts have the time of the turn's start, and the node may have been frozen since. */
+static bool
+may_announce(void *local_node, const struct cluster *c, uint64_t now_us)
+{
+	const struct local_node *node = local_node;
+	bool has_lease = now_us < atomic_load(&node->repl->fences.lease_until_us);
+	bool is_fresh = now_us / 1000 <= c->facts->now_ms + CLUSTER_NODE_REST_US / 1000;
+	return (has_lease || is_fresh) && sentinel_view_names_itself(c, has_lease);
+}
+
+static int
 create_cluster(struct local_node *node, char error[NODE_ERROR_MAX])
 {
 	node->migration = rte_zmalloc_socket("slot migration", sizeof(*node->migration),
@@ -601,10 +632,16 @@ create_cluster(struct local_node *node, char error[NODE_ERROR_MAX])
 	    secret_fill(&options.token, sizeof(options.token)) < 0)
 		return -errno;
 	node->token = options.token;
+	if (node->address_service != NULL)
+		options.service =
+			(struct cluster_service){address_service_on_message, node->address_service};
 	node->cluster = cluster_node_create(&options, error);
 	if (node->cluster == NULL)
 		return -EINVAL;
 	node->control_calls.cluster = node->cluster;
+	if (node->address_service != NULL)
+		address_service_attach(node->address_service, node->control_stack, node->cluster,
+				       may_announce, node);
 	node->group.slots = cluster_node_slots(node->cluster);
 	node->group.sharded = config_is_sharded(node->config);
 	node->group.reply_cache = cluster_node_reply_cache(node->cluster);
@@ -702,6 +739,8 @@ node_create(struct local_node *node, struct config *config, struct port *port,
 	if (!rewrite_open(&node->rewrite, config, node->mailboxes, &node->control_idle))
 		return -errno;
 	rc = wire_init(&node->wire, port, &owners, node->data_count + 1, idles);
+	if (rc == 0 && replica_set_exists(&config->replica_set))
+		rc = create_address_service(node);
 	if (rc == 0 && owners.bus_port != 0)
 		rc = create_stack(node, 0, &node->control_stack, error);
 	barrier_init(&node->barrier, node->data_count, node->shares_cores);
@@ -856,6 +895,7 @@ node_destroy(struct local_node *node)
 	if (node->control_stack != NULL) /* it gives the bus back the frames that wait in it */
 		stack_destroy(node->control_stack);
 	sentinel_port_destroy(node->sentinel);
+	address_service_destroy(node->address_service);
 	cluster_node_destroy(node->cluster);
 	control_calls_close(&node->control_calls);
 	wire_close(&node->wire);

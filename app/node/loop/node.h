@@ -27,6 +27,7 @@
 
 #define NODE_ERROR_MAX 256
 
+struct address_service;
 struct sentinel_port;
 struct service; /* app/sys/process/service.h */
 
@@ -76,7 +77,8 @@ struct local_node {
 	struct cluster_node *cluster; /* NULL: no cluster */
 	uint64_t bus_burst_us;        /* when that stack last sent a full burst */
 	struct notice_token token;
-	struct sentinel_port *sentinel; /* NULL: the node has none */
+	struct sentinel_port *sentinel;          /* NULL: the node has none */
+	struct address_service *address_service; /* NULL outside a replica set */
 	struct control_calls control_calls;
 	struct rewrite rewrite;
 	struct repl_facts repl_facts;

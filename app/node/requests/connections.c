@@ -28,6 +28,7 @@
 #define LIMITS_US       1000000  /* how often all clients are checked against their limits */
 #define SOFT_LIMITS_US  250000   /* the same if normal clients have a soft output limit */
 #define PARKED_MS       500      /* see is_dismissed() */
+#define YIELD_MS        1500     /* likewise; it outlasts HOLDER_YIELD_US */
 #define LINGER_MS       60000    /* a client that lingers is reset after so long without progress */
 #define LINK_REST_MAX   (4u << 20) /* the largest send buffer of Linux, by default */
 #define END_UNITS       8u         /* of work for a client that ends (turn.h) */
@@ -159,12 +160,21 @@ open_client(struct serve *serve, struct conn *conn, uint64_t now_us)
 	return true;
 }
 
+/* A replica serves nobody at the service address, whatever the control lcore has yet to notice. */
+static bool
+has_lost_address(const struct serve *serve, const struct conn *conn)
+{
+	return conn_is_at_service(conn) &&
+	       node_acts_as_replica(group_mode(server_group(serve->of.server)));
+}
+
 bool
 serve_accept(struct serve *serve, struct conn *conn, uint64_t now_us)
 {
 	struct server *server = serve->of.server;
 	conn_head(conn)->user = NULL;
-	if (serve->draining) { /* RST, as if the port were closed */
+	if (serve->draining ||
+	    has_lost_address(serve, conn)) { /* RST, as if the port were closed */
 		conn_abort(conn);
 		conn_release(conn, now_us);
 	} else if (conn_head(conn)->transport != TRANSPORT_UNIX &&
@@ -318,14 +328,17 @@ serve_end_inside_script(struct serve *serve, uint64_t now_us)
 }
 
 /* See app/data/repl/set/member.h. A parked client first gets the time to be told that its command
- * has not run. It must be gone before a former primary serves reads, however long a pause lasts. */
+ * has not run, and one at the service address waits for our successor (holder.h "Yield in
+ * silence"). Both must be gone before a former primary serves reads, however long a pause lasts. */
 static bool
 is_dismissed(const struct serve *serve, const struct client *client, uint64_t now_us)
 {
-	static_assert(PARKED_MS * 1000 + LIMITS_US < SET_CATCH_UP_US, "a sweep comes in between");
+	static_assert(YIELD_MS * 1000 + LIMITS_US < SET_CATCH_UP_US, "a sweep comes in between");
 	const struct session *session = &client->session;
-	bool is_spared =
-		client->is_parked && elapsed(serve->dismissed_ms, now_us / 1000) < PARKED_MS;
+	uint64_t spared_ms = has_lost_address(serve, client->conn) ? YIELD_MS
+			     : client->is_parked                   ? PARKED_MS
+								   : 0;
+	bool is_spared = elapsed(serve->dismissed_ms, now_us / 1000) < spared_ms;
 	return session->created_ms < serve->dismissed_ms && client->end == CLIENT_OPEN &&
 	       !is_spared && !is_link(client) && !session_is_local(session) &&
 	       session->wait != WAIT_SHUTDOWN;

@@ -39,6 +39,7 @@
 #include "app/db/exec/feed.h"
 #include "app/node/requests/fence.h"
 #include "app/node/requests/queues.h"
+#include "app/node/requests/receipts.h"
 #include "app/node/requests/verdict.h"
 #include "proto/base/compiler.h"
 #include "proto/base/elapsed.h"
@@ -126,6 +127,14 @@ reply_waits(const struct serve *serve, const struct call *call)
 	       (may_write(call) || fence_holds_read(serve, call));
 }
 
+static ALWAYS_INLINE void
+hold_reply(struct serve *serve, struct client *client, const struct call *call)
+{
+	hold(serve, client);
+	if (conn_is_at_service(client->conn) && may_write(call))
+		receipts_expect(serve, client);
+}
+
 static bool
 batch_is_open(const struct serve *serve, const struct client *client)
 {
@@ -143,7 +152,7 @@ cork_execute(struct serve *serve, struct client *client, struct call *call)
 	if (waits && client->cork == CORK_WAITS && batch_is_open(serve, client))
 		move(serve, client, CORK_TURN);
 	if (waits)
-		hold(serve, client);
+		hold_reply(serve, client, call);
 	pubsub_set_plain(serve->of.server, !waits);
 	call_execute(serve->of.server, call, &client->writer);
 	pubsub_set_plain(serve->of.server, false);
@@ -161,7 +170,7 @@ cork_waiter(struct serve *serve, const struct waiter *waiter)
 	if (waiter->unanswered || !reply_waits(serve, call) ||
 	    fence_is_waived(call, &waiter->writer))
 		return true;
-	hold(serve, waiter->client);
+	hold_reply(serve, waiter->client, call);
 	return waiter->generation == fence_generation(serve);
 }
 
@@ -208,6 +217,7 @@ cork_forget(struct serve *serve, struct client *client)
 	if (is_held(client))
 		serve->cork.released = RELEASED_ALL;
 	move(serve, client, CORK_NONE);
+	receipts_forget(serve, client);
 }
 
 struct client *
@@ -355,6 +365,8 @@ fence_turn(struct serve *serve, uint64_t now_us)
 	if (leaves)
 		note_release(serve, fence);
 	while ((client = TAILQ_FIRST(&serve->cork.clients[CORK_TURN])) != NULL) {
+		if (conn_is_at_service(client->conn))
+			receipts_mark(client);
 		if (leaves) {
 			bool goes_on =
 				client->half_closed || client->lingers || serve->cork.cut_short;

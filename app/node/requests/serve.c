@@ -16,6 +16,7 @@
 #include "app/node/requests/pause.h"
 #include "app/node/requests/post.h"
 #include "app/node/requests/queues.h"
+#include "app/node/requests/receipts.h"
 #include "app/node/requests/route.h"
 #include "app/node/requests/wait.h"
 #include "proto/base/elapsed.h"
@@ -34,6 +35,7 @@ serve_init(struct serve *serve, const struct serve_options *options)
 	TAILQ_INIT(&serve->park.clients);
 	TAILQ_INIT(&serve->park.held);
 	TAILQ_INIT(&serve->pause.clients);
+	TAILQ_INIT(&serve->receipts.clients);
 	serve->pause.retry_at_us = UINT64_MAX;
 	for (unsigned i = 0; i <= CORK_OVER; i++)
 		TAILQ_INIT(&serve->cork.clients[i]);
@@ -156,6 +158,8 @@ serve_settle(struct serve *serve, uint64_t now_us)
 	if (!queue_is_empty(serve, QUEUE_BARRIER))
 		serve_refuse_acting(serve);
 	serve_acted(serve, now_us);
+	if (serve->receipts.are_due)
+		receipts_turn(serve, now_us);
 	serve_post_waiting(serve);
 	messages_reclaim(&serve->messages);
 	serve->has_backlog = serve->park.count > 0 &&
@@ -189,6 +193,8 @@ serve_next_at(const struct serve *serve)
 		at = sooner(at, serve_pause_next_at(serve));
 	if (server_config(server)->client_output_soft != 0)
 		at = sooner(at, serve->limits_at_us);
+	if (serve->receipts.are_due)
+		at = sooner(at, receipts_next_at(serve));
 	if (serve->messages.holding != 0)
 		at = sooner(at, server_now_us(server) + SERVE_POLL_US);
 	if (bus_messages_wait(serve) || serve->relay_waits)

@@ -111,6 +111,13 @@ struct corking {
 	uint64_t abandon_at_us; /* at shutdown: when output that is still held is given up */
 };
 
+/* The clients that may lack the reply to a write (receipts.c). */
+struct receipts {
+	bool are_due; /* the lcore has its bit in repl_facts.unreceived */
+	struct client_list clients;
+	uint64_t poll_at_us;
+};
+
 struct serve_options {
 	struct stack *stack;
 	struct server *server;
@@ -150,6 +157,7 @@ struct serve {
 	bool relay_waits;               /* the next message from the bus has to wait */
 	unsigned relayed;               /* in this turn */
 	struct corking cork;
+	struct receipts receipts;
 	struct resp_writer discarded;           /* takes the pushes for a client that has ended */
 	struct buffer bus_fenced, bus_unfenced; /* bus_messages.h */
 	uint64_t bus_fence;

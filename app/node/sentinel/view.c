@@ -69,14 +69,20 @@ follows_current_primary(const struct cluster *c, const struct node *primary)
 	       (has_lease || follows_by_beats(c));
 }
 
+bool
+sentinel_view_names_itself(const struct cluster *c, bool has_lease)
+{
+	return node_votes(&c->nodes[0]) && c->consent.leads && c->facts->sync.leads &&
+	       (has_lease || leads_by_beats(c));
+}
+
 /* Returns the index of the node that we may name, or NODE_NONE. */
 static uint32_t
 primary_to_name(const struct cluster *c, const struct sentinel_facts *facts, bool named_itself)
 {
 	const struct node *me = &c->nodes[0];
-	bool leads = c->consent.leads && c->facts->sync.leads;
 	if (node_votes(me))
-		return leads && (facts->has_lease || leads_by_beats(c)) ? 0 : NODE_NONE;
+		return sentinel_view_names_itself(c, facts->has_lease) ? 0 : NODE_NONE;
 	if (me->primary == NODE_NONE || node_has(&c->nodes[me->primary], NODE_FAIL))
 		return NODE_NONE;
 	bool is_last_word = facts->is_leaving && named_itself;

@@ -70,6 +70,8 @@ struct sentinel_facts { /* what the cluster's view does not have */
  * c->facts must be set. */
 void sentinel_view_make(struct sentinel_view *view, const struct sentinel_view *named,
 			const struct cluster *c, const struct sentinel_facts *facts);
+/* Returns whether this node is a primary that may name itself. c->facts must be set. */
+bool sentinel_view_names_itself(const struct cluster *c, bool has_lease);
 /* Returns the member with this id, or NULL. */
 const struct sentinel_member *sentinel_view_find(const struct sentinel_view *view, const char *id);
 /* The view must have a primary. */

@@ -6,6 +6,7 @@
 
 #include "app/data/repl/repl.h"
 #include "app/db/exec/feed.h"
+#include "proto/base/elapsed.h"
 
 #define PREFERENCE_US 1000000 /* how long a replica of better priority may take to catch up */
 
@@ -29,7 +30,8 @@ shutdown_wait_begin(void *repl_lcore)
 	if (group_has(repl->group, STOP_HANDOVER) &&
 	    server_now_us(first->server) < repl->persist->shutdown.until_us)
 		repl_ask_acks(first);
-	repl->shutdown_wait = (struct shutdown_wait){.offset = stream_end(&repl->stream)};
+	repl->shutdown_wait = (struct shutdown_wait){.began_us = server_now_us(first->server),
+						     .offset = stream_end(&repl->stream)};
 	repl->shutdown_wait.prefers_until_us = server_now_us(first->server) + PREFERENCE_US;
 	if (must_wait(repl, server_now_us(first->server))) {
 		notes_add(first->notes, NOTE_NOTICE, "Waiting for replicas before shutting down.");
@@ -47,6 +49,15 @@ replies_are_held(const struct repl *repl, bool expects_acks)
 	return repl->sync_repl.on &&
 	       ((expects_acks && atomic_load(&f->committed) < offset) ||
 		(reply_fences_in_file(f) < offset && atomic_load(&f->waiting) != 0));
+}
+
+static bool
+awaits_receipts(const struct repl_lcore *first)
+{
+	const struct repl *repl = first->node;
+	return first->now_us < repl->persist->shutdown.until_us &&
+	       repl_facts_awaits_receipts(
+		       repl->facts, elapsed(repl->shutdown_wait.began_us, first->now_us) / 1000);
 }
 
 /* Returns a bit for each replica that has acknowledged all writes. */
@@ -143,7 +154,7 @@ shutdown_wait_is_over(void *repl_lcore)
 	    (!waits || first->now_us >= wait->prefers_until_us))
 		wait->prefers_until_us = wait->examined = 0;
 	if (needs_successor(repl) && (caught_up(repl) & ~wait->examined) != 0) {
-		wait->searches = !replies_are_held(repl, waits);
+		wait->searches = !replies_are_held(repl, waits) && !awaits_receipts(first);
 		waits = wait->searches || first->now_us < repl->persist->shutdown.until_us;
 	}
 	if (!waits && needs_successor(repl) && !repl->sync_repl.on && !wait->takes_any)

@@ -10,6 +10,7 @@
 struct repl_lcore;
 
 struct shutdown_wait {
+	uint64_t began_us;
 	uint64_t offset; /* that the replicas must acknowledge */
 	uint64_t
 		examined; /* a bit for each entry of repl.replicas that had it at the last search */

@@ -23,7 +23,7 @@ union xdp_address { /* as struct address */
 	uint64_t halves[2];
 };
 
-union xdp_key { /* as struct flow, but the ports are in network byte order */
+union xdp_key { /* as struct flow begins, but the ports are in network byte order */
 	struct {
 		uint32_t remote[4];
 		uint16_t remote_port, local_port;
@@ -34,6 +34,7 @@ union xdp_key { /* as struct flow, but the ports are in network byte order */
 struct xdp_record { /* a SYN in the ring, laid out as struct xdp_syn */
 	union xdp_address local;
 	union xdp_key key;
+	uint32_t unused; /* the rest of struct flow */
 	uint32_t seq;
 	uint16_t len;
 	uint8_t frame[XDP_SYN_MAX];

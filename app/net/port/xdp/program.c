@@ -113,6 +113,7 @@ xdp_program_take_syn(const struct xdp_program *program, struct xdp_syn *syn)
 	*syn = program->taken;
 	syn->flow.remote_port = be16toh(syn->flow.remote_port);
 	syn->flow.local_port = be16toh(syn->flow.local_port);
+	syn->flow.at_service = false;
 	return true;
 }
 

@@ -27,7 +27,7 @@
 #include "app/net/port/xdp/flows.h"
 
 struct xdp_syn {
-	struct address local;
+	alignas(uint64_t) struct address local;
 	struct flow flow;
 	uint32_t seq;
 	uint16_t len;

@@ -1,0 +1,481 @@
+/* app/node/service_address/service.c - carries out what choice.h and holder.h decide. Read turn()
+ * first. */
+#include "app/node/service_address/service.h"
+
+#include <stdcountof.h>
+
+#include <rte_malloc.h>
+
+#include "app/db/config/config.h"
+#include "app/net/port/port.h"
+#include "app/node/cluster/cluster_node.h"
+#include "app/node/service_address/rounds.h"
+#include "app/node/wire/wire.h"
+#include "app/sys/memory/shared.h"
+#include "app/sys/threads/clock.h"
+#include "app/sys/threads/idle.h"
+#include "app/sys/threads/log.h"
+#include "cluster/address/choice.h"
+#include "cluster/core/view.h"
+#include "proto/base/elapsed.h"
+#include "proto/base/shared_words.h"
+
+constexpr uint64_t REPORT_US = 1000; /* the least time between two reports to a member */
+/* That is 32,000 clients a second. Faster tickles would overflow the queues of their answers. */
+constexpr unsigned TICKLE_BURST = 16;
+constexpr uint64_t TICKLE_US = 500;
+
+struct syn_cursor { /* the noted SYNs of one lcore that are due */
+	uint32_t next, end;
+};
+
+struct address_service {
+	struct service_shared shared;
+	struct address_service_options of;
+	struct stack *stack;
+	struct cluster_node *cluster;
+	bool (*may_speak)(void *owner, const struct cluster *c, uint64_t now_us);
+	void *owner;
+	uint64_t now_us;
+	struct choice choice;
+	struct holder holder;
+	enum holder_state obeyed;       /* by the stacks and the log */
+	struct service_address address; /* likewise */
+	struct packet_host host;        /* its MAC and that address */
+	struct client_tables tables;
+	/* These two have the places of choice.members. */
+	struct client_feed feeds[CHOICE_MEMBERS_MAX];
+	struct client_copy copies[CHOICE_MEMBERS_MAX];
+	uint64_t report_at_us;
+	bool reports_wait; /* another look at the tables or the feeds is due then */
+	struct rounds rounds;
+	struct syn_cursor syns[MAIL_LCORES_MAX];
+	uint64_t tickle_at_us;
+	struct address_service_trouble trouble;
+	struct address_service_figures figures, published;
+	_Atomic uint32_t figures_version;
+	_Atomic uint64_t figure_words[sizeof(struct address_service_figures) / sizeof(uint64_t)];
+	struct service_report report; /* the one that is being read or written */
+	uint8_t payload[SERVICE_PAYLOAD_MAX];
+};
+
+/* ---- frames ---- */
+
+/* client is that of a tickle, and otherwise ADDRESS_NONE. */
+static void
+send_frame(struct address_service *s, const uint8_t *frame, uint16_t len, struct address client)
+{
+	if (len > 0)
+		stack_send_service_frame(s->stack, (struct span){frame, len}, client);
+}
+
+static void
+send_for_each_family(struct address_service *s, typeof(service_write_probe) *write_frame)
+{
+	uint8_t frame[SERVICE_FRAME_MAX];
+	for (enum address_family family = 0; family < ADDRESS_FAMILIES; family++)
+		send_frame(s, frame, write_frame(&s->host, family, frame), ADDRESS_NONE);
+}
+
+static void
+tickle(struct address_service *s, const struct service_client *client, bool with_syn)
+{
+	uint8_t frame[SERVICE_FRAME_MAX];
+	send_frame(s, frame, service_write_tickle(&s->host, client, with_syn, frame),
+		   client->address);
+}
+
+/* Linux repeats a SYN at once if it gets an ACK with wrong numbers. */
+static bool
+tickle_next(struct address_service *s)
+{
+	struct service_client noted;
+	for (unsigned i = 0; i < s->of.data_lcores; i++) {
+		if (service_next_syn(&s->shared.tables[i].syns, &s->syns[i].next, s->syns[i].end,
+				     &noted)) {
+			tickle(s, &noted, false);
+			return true;
+		}
+	}
+	const struct service_client *client = rounds_next(&s->rounds, s->now_us, s->of.allocator);
+	if (client == nullptr)
+		return false;
+	tickle(s, client, false);
+	tickle(s, client, true);
+	return true;
+}
+
+static uint64_t
+tickles_next_at(const struct address_service *s)
+{
+	uint64_t at_us = rounds_next_at(&s->rounds);
+	for (unsigned i = 0; i < s->of.data_lcores; i++)
+		at_us = s->syns[i].next != s->syns[i].end ? 0 : at_us;
+	return greater(at_us, s->tickle_at_us);
+}
+
+static void
+send_tickles(struct address_service *s)
+{
+	if (s->now_us < tickles_next_at(s))
+		return;
+	s->tickle_at_us = s->now_us + TICKLE_US;
+	if (!stack_has_room_for(s->stack, 2 * TICKLE_BURST))
+		return;
+	for (unsigned i = 0; i < TICKLE_BURST && tickle_next(s); i++)
+		s->figures.tickles++;
+}
+
+/* ---- the holder's orders ---- */
+
+static void
+wake_data_lcores(struct address_service *s)
+{
+	for (unsigned i = 0; i < s->of.data_lcores; i++)
+		idle_wake(&s->of.data_idles[i]);
+}
+
+static void
+log_state(const struct address_service *s)
+{
+	char text[SERVICE_ADDRESS_TEXT_MAX];
+	const uint8_t *mac = s->holder.rival.bytes;
+	service_address_text(&s->address, ' ', text);
+	if (s->holder.state == HOLDER_HOLDING)
+		log_notice("Serving at the service address %s. Ending %u connections of the former "
+			   "primary",
+			   text, s->rounds.count);
+	else if (s->holder.state == HOLDER_CONFLICT)
+		log_warning("The host %02x:%02x:%02x:%02x:%02x:%02x has the service address %s, so "
+			    "this "
+			    "node does not take it. Choose a free address",
+			    mac[0], mac[1], mac[2], mac[3], mac[4], mac[5], text);
+	else if (s->holder.state == HOLDER_REFUSING)
+		log_notice("No successor has announced the service address %s. Resetting its "
+			   "connections",
+			   text);
+	else if (s->obeyed == HOLDER_HOLDING)
+		log_notice("No longer serving at the service address %s", text);
+}
+
+static void
+obey(struct address_service *s, unsigned actions, const struct service_heard *heard)
+{
+	static const enum service_mode modes[HOLDER_STATE_COUNT] = {
+		[HOLDER_HOLDING] = SERVICE_SERVES,
+		[HOLDER_YIELDING] = SERVICE_YIELDS,
+		[HOLDER_REFUSING] = SERVICE_REFUSES,
+	};
+	uint8_t frame[SERVICE_FRAME_MAX];
+	if (s->obeyed != s->holder.state)
+		atomic_store(&s->shared.mode, modes[s->holder.state]);
+	if (actions & HOLDER_ANSWER)
+		send_frame(s, frame, service_write_answer(&s->host, heard, frame), ADDRESS_NONE);
+	if (actions & HOLDER_PROBE)
+		send_for_each_family(s, service_write_probe);
+	if (actions & HOLDER_ANNOUNCE)
+		send_for_each_family(s, service_write_announcement);
+	if (actions & HOLDER_END_CLIENTS) {
+		service_end_connections(&s->shared);
+		wake_data_lcores(s);
+	}
+	for (unsigned i = 0; (actions & HOLDER_TICKLE_SYNS) && i < s->of.data_lcores; i++)
+		s->syns[i].end = atomic_load(&s->shared.tables[i].syns.count);
+	if (actions & HOLDER_TICKLE_CLIENTS) {
+		rounds_begin(&s->rounds, s->copies, countof(s->copies), s->now_us, s->of.allocator);
+		s->figures.takeovers++;
+	}
+	if (actions & HOLDER_NOTE_PROBED)
+		choice_note_probed(&s->choice);
+	if (s->obeyed != s->holder.state)
+		log_state(s);
+	s->obeyed = s->holder.state;
+}
+
+/* The clients of the former address are reset, so no copy of them is needed any more. */
+static void
+follow_choice(struct address_service *s)
+{
+	const struct service_address *used = &s->choice.own.choice.address;
+	if (service_address_equal(&s->address, used))
+		return;
+	s->holder = (struct holder){};
+	obey(s, 0, nullptr);
+	s->address = *used;
+	s->host.service = address_to_ipv4(used->of[ADDRESS_IPV4]);
+	s->host.service_ipv6 = used->of[ADDRESS_IPV6];
+	s->shared.heard_count = 0;
+	rounds_end(&s->rounds, s->of.allocator);
+	for (unsigned i = 0; i < CHOICE_MEMBERS_MAX; i++)
+		client_copy_free(&s->copies[i], s->of.allocator);
+	port_set_service(s->of.wire->port, s->host.service_ipv6);
+	service_set_address(&s->shared, used);
+	stack_follow_service(s->stack);
+	wake_data_lcores(s);
+}
+
+static void
+run_holder(struct address_service *s, const struct cluster *c, bool may_speak)
+{
+	struct holder_facts facts = {.now_us = s->now_us,
+				     .is_primary = node_is_primary(&c->nodes[0]),
+				     .may_speak = may_speak && service_address_exists(&s->address),
+				     .is_probed = s->choice.own.choice.is_probed};
+	memcpy(s->host.mac.bytes, s->of.wire->port->mac, MAC_SIZE);
+	facts.mac = s->host.mac;
+	obey(s, holder_run(&s->holder, &facts), nullptr);
+	for (uint32_t i = 0; i < s->shared.heard_count; i++)
+		obey(s, holder_hear(&s->holder, &facts, &s->shared.heard[i]), &s->shared.heard[i]);
+	s->shared.heard_count = 0;
+	bool tickles = s->rounds.count > 0;
+	if (s->shared.resets_are_free != tickles)
+		atomic_store(&s->shared.resets_are_free, tickles);
+}
+
+/* ---- messages ---- */
+
+void
+address_service_on_message(void *service, const struct cluster *c, uint32_t sender,
+			   struct span payload)
+{
+	struct address_service *s = service;
+	struct service_status status;
+	enum service_form form = service_decode(payload, &status, &s->report);
+	unsigned place = choice_place_of(&s->choice, c, sender);
+	if (place == CHOICE_MEMBERS_MAX || form == SERVICE_MALFORMED)
+		return;
+	if (form == SERVICE_STATUS) {
+		choice_on_status(&s->choice, place, &status, clock_now_us(s->of.clock) / 1000);
+		follow_choice(s);
+		return;
+	}
+	client_copy_apply(&s->copies[place], &s->report, s->of.allocator);
+	/* Our primary has told the clients of its predecessors. */
+	for (unsigned i = 0; sender == c->nodes[0].primary && i < CHOICE_MEMBERS_MAX; i++)
+		if (i != place)
+			client_copy_free(&s->copies[i], s->of.allocator);
+}
+
+static void
+tell_status(struct address_service *s, const struct cluster *c)
+{
+	for (unsigned i = 0; i < CHOICE_MEMBERS_MAX; i++) {
+		bus_link link = choice_link(&s->choice, c, i);
+		if (choice_tells(&s->choice, i, link, s->now_us / 1000))
+			cluster_node_send_service(
+				s->cluster, link,
+				service_encode_status(&s->choice.own, s->payload));
+	}
+}
+
+/* A member gets reports only after it has our status, and has sent one itself. */
+static void
+follow_links(struct address_service *s, const struct cluster *c)
+{
+	for (unsigned i = 0; i < CHOICE_MEMBERS_MAX; i++) {
+		struct client_feed *feed = &s->feeds[i];
+		bus_link link =
+			s->holder.state == HOLDER_HOLDING ? choice_link(&s->choice, c, i) : 0;
+		if (feed->link != link)
+			client_feed_close(feed, &s->tables);
+		if (feed->link != link && choice_is_heard(&s->choice, i, s->now_us / 1000))
+			client_feed_open(feed, &s->tables, link);
+	}
+}
+
+/* has_news stays set while clients come, so that the data lcores wake nobody. */
+static void
+send_reports(struct address_service *s, const struct cluster *c)
+{
+	if (s->now_us < s->report_at_us)
+		return;
+	bool changed = client_feeds_collect(s->feeds, countof(s->feeds), &s->tables);
+	if (!changed && atomic_load(&s->shared.has_news)) {
+		atomic_store(&s->shared.has_news, false);
+		changed = client_feeds_collect(s->feeds, countof(s->feeds), &s->tables);
+	}
+	s->reports_wait = changed;
+	for (struct client_feed *feed = s->feeds; feed < s->feeds + countof(s->feeds); feed++) {
+		s->reports_wait |= feed->lags;
+		if (feed->lags && c->facts->link_has_delivered(c->facts->link_owner, feed->link) &&
+		    client_feed_next(feed, &s->tables, &s->report))
+			cluster_node_send_service(s->cluster, feed->link,
+						  service_encode_report(&s->report, s->payload));
+	}
+	if (s->reports_wait)
+		s->report_at_us = s->now_us + REPORT_US;
+}
+
+/* ---- turns ---- */
+
+static void
+note_figures(struct address_service *s, const struct cluster *c)
+{
+	struct address_service_figures *f = &s->figures;
+	const struct choice_member *m = choice_differing(&s->choice, c, s->now_us / 1000);
+	s->trouble = (struct address_service_trouble){
+		.has_rival = holder_has_rival(&s->holder, s->now_us), .rival = s->holder.rival};
+	if (m != nullptr) {
+		s->trouble.has_differing = true;
+		s->trouble.differing = m->id;
+		if (choice_is_heard(&s->choice, (unsigned)(m - s->choice.members),
+				    s->now_us / 1000))
+			s->trouble.wished = m->status.wish.address;
+	}
+	uint32_t primary = c->nodes[0].primary;
+	unsigned place =
+		primary != NODE_NONE ? choice_place_of(&s->choice, c, primary) : CHOICE_MEMBERS_MAX;
+	f->address = s->address;
+	f->state = s->holder.state;
+	f->connections = place < CHOICE_MEMBERS_MAX ? s->copies[place].count
+						    : client_tables_count(&s->tables);
+	if (memcmp(f, &s->published, sizeof(*f)) == 0)
+		return;
+	s->published = *f;
+	shared_words_write(&s->figures_version, s->figure_words, f, countof(s->figure_words));
+}
+
+static struct service_wish
+wish_of(const struct config *config)
+{
+	return (struct service_wish){config->service_address, config->port, config->tls_port};
+}
+
+/* The clock is read last, so a node that was frozen since its frames arrived says nothing. Peers
+ * take any message for a sign of life, so a node that cannot serve sends none. */
+static void
+turn(void *service, const struct cluster *c, uint64_t)
+{
+	struct address_service *s = service;
+	const struct service_wish wish = wish_of(s->of.config);
+	s->now_us = clock_now_us(s->of.clock);
+	bool may_speak = s->may_speak(s->owner, c, s->now_us);
+	choice_run(&s->choice, c, &wish, may_speak, s->now_us / 1000);
+	follow_choice(s);
+	run_holder(s, c, may_speak);
+	send_tickles(s);
+	if (c->facts->data_alive) {
+		tell_status(s, c);
+		follow_links(s, c);
+		send_reports(s, c);
+	} else {
+		s->report_at_us = s->now_us + CLUSTER_NODE_REST_US;
+	}
+	note_figures(s, c);
+}
+
+void
+address_service_turn(struct address_service *s)
+{
+	const struct service_wish wish = wish_of(s->of.config);
+	if (!choice_is_idle(&s->choice, &wish))
+		cluster_node_inspect(s->cluster, turn, s);
+}
+
+uint64_t
+address_service_next_at(const struct address_service *s)
+{
+	bool reports = s->reports_wait || atomic_load(&s->shared.has_news);
+	return sooner(sooner(holder_next_at(&s->holder), tickles_next_at(s)),
+		      reports ? s->report_at_us : UINT64_MAX);
+}
+
+bool
+address_service_has_work(const struct address_service *s)
+{
+	return atomic_load(&s->shared.has_news) && s->report_at_us <= s->now_us;
+}
+
+struct address_service_figures
+address_service_figures(const struct address_service *s)
+{
+	struct address_service_figures figures;
+	for (uint32_t version; !shared_words_read(&s->figures_version, s->figure_words, &figures,
+						  countof(s->figure_words), &version);)
+		rte_pause();
+	return figures;
+}
+
+struct address_service_trouble
+address_service_trouble(const struct address_service *s)
+{
+	return s->trouble;
+}
+
+/* ---- life ---- */
+
+static void
+wake(void *idle)
+{
+	idle_wake(idle);
+}
+
+/* A table is one mapping: its entries, and then its bits. */
+static size_t
+table_bytes(const struct service_shared *shared)
+{
+	return shared->table_size * sizeof(struct service_entry) + shared->table_size / CHAR_BIT;
+}
+
+struct address_service *
+address_service_create(const struct address_service_options *options)
+{
+	struct address_service *s = rte_zmalloc("service address", sizeof(*s), RTE_CACHE_LINE_SIZE);
+	if (s == nullptr)
+		return nullptr;
+	struct service_shared *shared = &s->shared;
+	s->of = *options;
+	s->tables = (struct client_tables){shared, options->data_lcores, options->allocator};
+	shared->wake = wake;
+	shared->owner = options->control_idle;
+	shared->table_size = RTE_ALIGN_CEIL(options->places, SERVICE_WORD_PLACES);
+	shared->tables = shared_map(options->data_lcores * sizeof(*shared->tables));
+	bool is_whole = shared->tables != nullptr;
+	for (unsigned i = 0; is_whole && i < options->data_lcores; i++) {
+		struct service_table *table = &shared->tables[i];
+		table->entries = shared_map(table_bytes(shared));
+		is_whole = table->entries != nullptr;
+		table->changed = is_whole ? table->entries[shared->table_size].words : nullptr;
+	}
+	if (is_whole)
+		return s;
+	address_service_destroy(s);
+	return nullptr;
+}
+
+struct service_shared *
+address_service_shared(struct address_service *s)
+{
+	return &s->shared;
+}
+
+void
+address_service_attach(struct address_service *s, struct stack *control_stack,
+		       struct cluster_node *cluster,
+		       bool (*may_speak)(void *owner, const struct cluster *c, uint64_t now_us),
+		       void *owner)
+{
+	s->stack = control_stack;
+	s->cluster = cluster;
+	s->may_speak = may_speak;
+	s->owner = owner;
+}
+
+void
+address_service_destroy(struct address_service *s)
+{
+	if (s == nullptr)
+		return;
+	struct service_shared *shared = &s->shared;
+	rounds_end(&s->rounds, s->of.allocator);
+	for (unsigned i = 0; i < CHOICE_MEMBERS_MAX; i++) {
+		client_feed_close(&s->feeds[i], &s->tables);
+		client_copy_free(&s->copies[i], s->of.allocator);
+	}
+	for (unsigned i = 0; shared->tables != nullptr && i < s->of.data_lcores; i++)
+		if (shared->tables[i].entries != nullptr)
+			shared_unmap(shared->tables[i].entries, table_bytes(shared));
+	if (shared->tables != nullptr)
+		shared_unmap(shared->tables, s->of.data_lcores * sizeof(*shared->tables));
+	rte_free(s);
+}

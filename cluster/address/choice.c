@@ -1,0 +1,201 @@
+/* cluster/address/choice.c - it reads the view, and changes nothing in it. */
+#include "cluster/address/choice.h"
+
+#include "cluster/core/view.h"
+#include "proto/base/elapsed.h"
+
+static bool
+is_member(const struct cluster *c, uint32_t node)
+{
+	const struct node *n = &c->nodes[node];
+	return node != 0 && n->in_use && !node_has(n, NODE_HANDSHAKE) &&
+	       node_id_equal(&n->shard_id, &c->nodes[0].shard_id);
+}
+
+/* Returns nullptr if the place is free, or its node has left the shard. */
+static const struct node *
+node_of(const struct choice_member *m, const struct cluster *c)
+{
+	uint32_t node = m->in_use ? view_find(c, &m->id) : NODE_NONE;
+	return node != NODE_NONE && is_member(c, node) ? &c->nodes[node] : nullptr;
+}
+
+static bool
+is_heard(const struct choice_member *m, uint64_t now_ms)
+{
+	return m->heard_ms != 0 && elapsed(m->heard_ms, now_ms) < CHOICE_FRESH_MS;
+}
+
+/* Ports matter only at an address. */
+static bool
+wishes_equal(const struct service_wish *a, const struct service_wish *b)
+{
+	return service_address_equal(&a->address, &b->address) &&
+	       (!service_address_exists(&a->address) ||
+		(a->port == b->port && a->tls_port == b->tls_port));
+}
+
+static bool
+is_talking(const struct choice *choice)
+{
+	return choice->own.choice.number != 0 || service_address_exists(&choice->own.wish.address);
+}
+
+static void
+tell_all(struct choice *choice)
+{
+	for (unsigned i = 0; i < CHOICE_MEMBERS_MAX; i++)
+		choice->members[i].tell_at_ms = 0;
+}
+
+bool
+choice_is_idle(const struct choice *choice, const struct service_wish *wish)
+{
+	for (unsigned i = 0; i < CHOICE_MEMBERS_MAX; i++)
+		if (choice->members[i].heard_ms != 0)
+			return false;
+	return !is_talking(choice) && !service_address_exists(&wish->address);
+}
+
+unsigned
+choice_place_of(struct choice *choice, const struct cluster *c, uint32_t node)
+{
+	unsigned free_place = CHOICE_MEMBERS_MAX;
+	if (!is_member(c, node))
+		return CHOICE_MEMBERS_MAX;
+	for (unsigned i = 0; i < CHOICE_MEMBERS_MAX; i++) {
+		const struct choice_member *m = &choice->members[i];
+		if (m->in_use && node_id_equal(&m->id, &c->nodes[node].id))
+			return i;
+		if (!m->in_use && free_place == CHOICE_MEMBERS_MAX)
+			free_place = i;
+	}
+	if (free_place != CHOICE_MEMBERS_MAX)
+		choice->members[free_place] =
+			(struct choice_member){.in_use = true, .id = c->nodes[node].id};
+	return free_place;
+}
+
+/* A member that has just started is answered at once. */
+void
+choice_on_status(struct choice *choice, unsigned place, const struct service_status *status,
+		 uint64_t now_ms)
+{
+	struct choice_member *m = &choice->members[place];
+	if (status->choice.number < choice->own.choice.number)
+		m->tell_at_ms = 0;
+	m->status = *status;
+	m->heard_ms = now_ms;
+	if (status->choice.number <= choice->own.choice.number)
+		return;
+	choice->own.choice = status->choice;
+	tell_all(choice);
+}
+
+static bool
+is_running(const struct choice_member *m, const struct node *n, uint64_t now_ms)
+{
+	return is_heard(m, now_ms) || (n->out_up && !node_has(n, NODE_PFAIL | NODE_FAIL) &&
+				       elapsed(n->data_received_ms, now_ms) < CHOICE_FRESH_MS);
+}
+
+/* With all, a member that is down differs too. */
+static const struct choice_member *
+find_differing(const struct choice *choice, const struct cluster *c, bool all, uint64_t now_ms)
+{
+	static const struct service_wish none;
+	for (unsigned i = 0; i < CHOICE_MEMBERS_MAX; i++) {
+		const struct choice_member *m = &choice->members[i];
+		const struct node *n = node_of(m, c);
+		bool heard = is_heard(m, now_ms);
+		if (n == nullptr || (!all && !is_running(m, n, now_ms)))
+			continue;
+		if ((all && !heard) ||
+		    !wishes_equal(heard ? &m->status.wish : &none, &choice->own.wish))
+			return m;
+	}
+	return nullptr;
+}
+
+const struct choice_member *
+choice_differing(const struct choice *choice, const struct cluster *c, uint64_t now_ms)
+{
+	return find_differing(choice, c, false, now_ms);
+}
+
+static void
+decide(struct choice *choice, const struct service_address *address, bool is_probed)
+{
+	choice->own.choice =
+		(struct service_choice){*address, choice->own.choice.number + 1, is_probed};
+	tell_all(choice);
+}
+
+void
+choice_note_probed(struct choice *choice)
+{
+	decide(choice, &choice->own.choice.address, true);
+}
+
+/* Two primaries may have used one number, if the first was cut off before it could tell it. */
+static bool
+is_number_shared(const struct choice *choice)
+{
+	const struct service_choice *own = &choice->own.choice;
+	for (unsigned i = 0; i < CHOICE_MEMBERS_MAX; i++) {
+		const struct service_choice *other = &choice->members[i].status.choice;
+		if (own->number != 0 && other->number == own->number &&
+		    (other->is_probed != own->is_probed ||
+		     !service_address_equal(&other->address, &own->address)))
+			return true;
+	}
+	return false;
+}
+
+void
+choice_run(struct choice *choice, const struct cluster *c, const struct service_wish *wish,
+	   bool may_speak, uint64_t now_ms)
+{
+	const struct service_choice *used = &choice->own.choice;
+	for (unsigned i = 0; i < CHOICE_MEMBERS_MAX; i++)
+		if (choice->members[i].in_use && node_of(&choice->members[i], c) == nullptr)
+			choice->members[i] = (struct choice_member){};
+	for (uint32_t node = 1; node < c->high; node++)
+		choice_place_of(choice, c, node);
+	if (!wishes_equal(wish, &choice->own.wish))
+		tell_all(choice);
+	choice->own.wish = *wish;
+	if (!may_speak)
+		return;
+	if (!service_address_equal(&wish->address, &used->address) &&
+	    find_differing(choice, c, service_address_exists(&used->address), now_ms) == nullptr)
+		decide(choice, &wish->address, false);
+	else if (is_number_shared(choice))
+		decide(choice, &used->address, used->is_probed);
+}
+
+/* A light header ends a link that its receiver has not bound to the sender. A node's own link is
+ * bound as soon as we have answered on it. */
+bus_link
+choice_link(const struct choice *choice, const struct cluster *c, unsigned place)
+{
+	const struct node *n = node_of(&choice->members[place], c);
+	return n != nullptr && n->kind != PEER_STOCK && !n->pong_pending ? n->in : 0;
+}
+
+bool
+choice_tells(struct choice *choice, unsigned place, bus_link link, uint64_t now_ms)
+{
+	struct choice_member *m = &choice->members[place];
+	if (link == 0 || !is_talking(choice) || (link == m->link && now_ms < m->tell_at_ms))
+		return false;
+	m->link = link;
+	m->tell_at_ms = now_ms + CHOICE_REPEAT_MS;
+	return true;
+}
+
+bool
+choice_is_heard(const struct choice *choice, unsigned place, uint64_t now_ms)
+{
+	return is_heard(&choice->members[place], now_ms);
+}
