@@ -12,6 +12,7 @@
 #include "app/db/exec/admit/refusal.h"
 #include "app/db/exec/info_fields.h"
 #include "app/node/loop/node.h"
+#include "app/node/service_address/service.h"
 #include "app/sys/memory/mapping.h"
 #include "proto/inet/icmp.h"
 
@@ -476,6 +477,25 @@ trend_lines(struct text *t, const struct data_lcore *asked)
 	INFO_ADD(t, fields);
 }
 
+static void
+service_lines(struct text *t, const struct data_lcore *d)
+{
+	char text[SERVICE_ADDRESS_TEXT_MAX];
+	if (d->node->address_service == NULL)
+		return;
+	struct address_service_figures f = address_service_figures(d->node->address_service);
+	bool is_used = service_address_exists(&f.address);
+	if (!is_used && !service_address_exists(&server_config(d->server)->service_address))
+		return;
+	text_add(t,
+		 "service_address:%s\r\nservice_address_state:%s\r\n"
+		 "service_address_connections:%lu\r\nservice_address_takeovers:%lu\r\n"
+		 "service_address_tickles:%lu\r\n",
+		 service_address_text(&f.address, ',', text),
+		 is_used ? holder_state_name((enum holder_state)f.state) : "unused", f.connections,
+		 f.takeovers, f.tickles);
+}
+
 void
 node_info(void *data_lcore, const char *section, const struct node_figures *figures, struct text *t)
 {
@@ -490,6 +510,7 @@ node_info(void *data_lcore, const char *section, const struct node_figures *figu
 		cluster_node_info(d->cluster, t);
 	} else if (strcmp(section, "replication") == 0) {
 		repl_info(&d->repl, t);
+		service_lines(t, d);
 	} else if (strcmp(section, "persistence") == 0) {
 		rdb_file_info(&d->persist, t);
 		aof_info(&d->persist, t);

@@ -390,9 +390,9 @@ struct address_service_figures
 address_service_figures(const struct address_service *s)
 {
 	struct address_service_figures figures;
-	for (uint32_t version; !shared_words_read(&s->figures_version, s->figure_words, &figures,
-						  countof(s->figure_words), &version);)
-		rte_pause();
+	uint32_t version;
+	shared_words_read(&s->figures_version, s->figure_words, &figures, countof(s->figure_words),
+			  &version);
 	return figures;
 }
 

@@ -69,7 +69,7 @@ void address_service_on_message(void *service, const struct cluster *c, uint32_t
 uint64_t address_service_next_at(const struct address_service *s);
 bool address_service_has_work(const struct address_service *s);
 
-/* Any lcore may call it. */
+/* Any lcore may call it. It does not wait, so the figures may be of two turns. */
 struct address_service_figures address_service_figures(const struct address_service *s);
 /* As of the last turn. */
 struct address_service_trouble address_service_trouble(const struct address_service *s);
