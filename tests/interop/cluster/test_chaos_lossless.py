@@ -19,6 +19,6 @@ def test_the_same_faults_lose_writes_without_the_mode():
     run_script("lab", "chaos-lossless", "--seconds", "180", "--seed", str(drawn_from()), "--off")
 
 
-@pytest.mark.parametrize("options", [(), ("--always",)], ids=["census", "always"])
+@pytest.mark.parametrize("options", [(), ("--always",), ("--address",)], ids=["census", "always", "address"])
 def test_a_replica_set_is_strictly_serializable_across_slots_and_with_flushall(options):
     run_script("lab", "chaos-lossless", "--seconds", "120", "--seed", str(drawn_from()), "--set", *options)

@@ -30,6 +30,10 @@ minute has FLUSHALL. At times the primary can send only 100 Mbit/s, and gets val
 up to 15 MB. That alone must cause no election, and their sender must get no error. The nodes keep
 their default timeouts, so --timeout changes only the waits.
 
+--address gives the set a service address. All clients use only that, from three machines. A machine's
+neighbour entry may stay with a primary that is replaced, and a primary's host may thaw with requests
+in its queue after its successor has taken writes.
+
 Needs root, /dev/net/tun, build/release (scripts/build) and the stock servers (scripts/install-deps
 --all). It removes everything that it created.
 Exit status: 0 on success. Otherwise 1, and the logs and the history are kept in build/.
@@ -47,6 +51,7 @@ import time
 from collections.abc import Iterator
 
 from lab import Down, Missing, check
+from lab.chaos.address_faults import faulty_address
 from lab.chaos.lossless import MEMBERS, NEW_MEMBERS, Shard, create_cluster
 from lab.chaos.new_shard import NewShard
 from lab.chaos.set_faults import faulty_set
@@ -69,6 +74,7 @@ def arguments() -> argparse.Namespace:
     kind.add_argument("--always", action="store_true", help="run with appendfsync always")
     kind.add_argument("--silences", choices=LAYOUTS, help="let the primaries of this cluster fall silent")
     parser.add_argument("--set", action="store_true", help="run a replica set; --always may be added")
+    parser.add_argument("--address", action="store_true", help="with --set: all clients use a service address")
     parser.add_argument("--lcores", type=int, choices=(1, 2, 3), default=2,
                         help="data lcores of each member (2)")
     parser.add_argument("--kernel", action="store_true",
@@ -80,6 +86,8 @@ def arguments() -> argparse.Namespace:
     options = parser.parse_args()
     if options.set and (options.off or options.silences):
         parser.error("--set excludes --off and --silences")
+    if options.address and (options.kernel or not options.set):
+        parser.error("--address needs --set, and excludes --kernel")
     return options
 
 
@@ -131,7 +139,8 @@ def shard_of(options: argparse.Namespace) -> Iterator[Shard | SilentShard]:
             yield SilentShard(site, options.pause / 1000, options.seed)
         return
     if options.set:
-        with faulty_set(options.always, options.pause / 1000, options.seed, options.timeout) as members:
+        faulty = faulty_address if options.address else faulty_set
+        with faulty(options.always, options.pause / 1000, options.seed, options.timeout) as members:
             yield members
         return
     mode = not options.off

@@ -15,10 +15,17 @@ from lab.slow_link import LARGE, MBIT, slow_link
 from lab.sync_shard import ALWAYS
 
 LARGE_SIZES = (100_000, 4_000_000, len(LARGE), len(LARGE))
+MEMORY_MB = 512
 
 
 class FaultySet(Shard):
     lab: ReplicaSet
+
+    def __init__(self, lab: ReplicaSet, workload: SetWorkload, seed: int, timeout_s: float) -> None:
+        super().__init__(lab, True, workload, seed, timeout_s)
+        self.strikes.remove(self.other_shard_fails)
+        self.strikes += [self.single_fault, self.lost_folder, self.busy_link, self.fault_on_busy_link,
+                         *([self.power_failure] if self.always else [])]
 
     def file(self, who: int, name: str = "rdb") -> pathlib.Path:
         return pathlib.Path(self.lab.home(who), f"dump.{name}")
@@ -39,7 +46,8 @@ class FaultySet(Shard):
         """Sends the primary a value or a message, and waits until the replicas can have it."""
         command, size = self.random.choice(("SET", "PUBLISH")), self.random.choice(LARGE_SIZES)
         self.note(f"large {command}", size)
-        self.lab.ask(self.primary, command, "large", LARGE[:size], seconds=self.progress_s)
+        with Connection(self.workload.address(self.primary), self.progress_s) as client:
+            client.call(command, "large", LARGE[:size])
         if command == "PUBLISH":
             time.sleep((len(MEMBERS) - 1) * size * 8 / (MBIT * 1e6))
 
@@ -59,7 +67,7 @@ class FaultySet(Shard):
         """A member fails while a large value or message is under way."""
         command, size = self.random.choice(("SET", "PUBLISH")), self.random.choice(LARGE_SIZES)
         self.note(f"faults beside a large {command}", size)
-        with slow_link(self.lab, self.primary), Connection(self.lab.address(self.primary), self.progress_s) as client:
+        with slow_link(self.lab, self.primary), Connection(self.workload.address(self.primary), self.progress_s) as client:
             client.send((command, "large", LARGE[:size]))
             time.sleep(self.random.uniform(0, 2))
             self.outlast_fault(self.random.choice((self.primary, *MEMBERS)), "a fault on a slow link")
@@ -71,12 +79,11 @@ class FaultySet(Shard):
         return super().final_values(groups)
 
 
+def directives(always: bool) -> list[str]:
+    return ["--idle-mode", "adaptive", "--enable-debug-command", "yes", *(ALWAYS if always else ("--sync-census", "yes"))]
+
+
 @contextlib.contextmanager
 def faulty_set(always: bool, pause_s: float, seed: int, timeout_s: float) -> Iterator[FaultySet]:
-    with replica_set("--idle-mode", "adaptive", "--enable-debug-command", "yes",
-                     *(ALWAYS if always else ("--sync-census", "yes")), network=Routers, memory=512) as lab:
-        shard = FaultySet(lab, True, SetWorkload(lab, MEMBERS, pause_s), seed, timeout_s)
-        shard.strikes.remove(shard.other_shard_fails)
-        shard.strikes += [shard.single_fault, shard.lost_folder, shard.busy_link, shard.fault_on_busy_link,
-                          *([shard.power_failure] if always else [])]
-        yield shard
+    with replica_set(*directives(always), network=Routers, memory=MEMORY_MB) as lab:
+        yield FaultySet(lab, SetWorkload(lab, MEMBERS, pause_s), seed, timeout_s)

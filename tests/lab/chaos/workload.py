@@ -138,6 +138,9 @@ class Workload:
         self.stopping = threading.Event()
         self.threads: list[threading.Thread] = []
 
+    def address(self, node: Who) -> tuple[str, int]:
+        return self.lab.address(node)
+
     def may_use(self, slot: int) -> bool:
         return slot >= VOTER_SLOTS and slot != self.avoided_slot
 
@@ -194,7 +197,7 @@ class Workload:
     def run_client(self, node: Who, kinds: Sequence[str]) -> None:
         while not self.stopping.wait(RETRY_S):
             try:
-                with Connection(self.lab.address(node), ANSWER_S) as connection:
+                with Connection(self.address(node), ANSWER_S) as connection:
                     self.use(connection, node, kinds)
             except Down:
                 continue
@@ -223,7 +226,7 @@ class Workload:
 
     def read_finals(self, primary: Who, groups: Sequence[int], finals: list[str]) -> None:
         """Adds the groups that finals still lacks, until the node does not answer a read."""
-        with Connection(self.lab.address(primary), ANSWER_S) as connection:
+        with Connection(self.address(primary), ANSWER_S) as connection:
             for group in groups[len(finals):]:
                 outcome, line = perform(connection, primary, self.final_request(group))
                 if outcome != "ok":
