@@ -16,6 +16,7 @@ import ipaddress
 import json
 import pathlib
 import select
+import time
 from collections.abc import Callable, Iterator, Sequence
 from typing import Any, Self
 
@@ -34,7 +35,7 @@ GATEWAYS = ("--gateway", f"{NET}.1 fe80::1")
 FAULTS = ("kill", "freeze", "cut", "handover")
 WAITS = {"idle": None, "blocked": ("BLPOP", "never-filled", 0), "subscribed": ("SUBSCRIBE", "silent")}
 PAUSE_MS = 800  # near the longest shard timeout, which is the default
-PAUSED = "The machine has paused a member for about the shard timeout, before the test did."
+PAUSED = "A pause of the machine may be the cause."
 ATTEMPTS = 3
 
 
@@ -53,6 +54,19 @@ def repeated_if_paused(test: Callable[..., None]) -> Callable[..., None]:
         return test(**arguments)
 
     return repeat
+
+
+@contextlib.contextmanager
+def within(seconds: float) -> Iterator[None]:
+    """For a block that has to end before a timer of the node does. If it is late, it fails as after a pause."""
+    deadline = time.monotonic() + seconds
+    try:
+        yield
+        check(time.monotonic() < deadline, f"the block ends within {seconds} s")
+    except BaseException as error:
+        if time.monotonic() >= deadline:
+            error.add_note(PAUSED)
+        raise
 
 
 @contextlib.contextmanager
