@@ -56,14 +56,15 @@ def meson_result(line: str, build: str) -> Result:
 
 
 def meson_suite(build: pathlib.Path, suite: str, logs: pathlib.Path,
-                omitted: Sequence[str] = ()) -> list[Result]:
+                omitted: Sequence[str] = (), prefix: Sequence[str] = ()) -> list[Result]:
+    """prefix lowers the priority, so the tests get more time."""
     report = build / "meson-logs" / f"{suite}.json"
     report.unlink(missing_ok=True)
     log = logs / f"{suite}.{build.name}.log"
-    argv = ["meson", "test", "--no-rebuild", "--suite", suite, "--logbase", suite,
+    argv = [*prefix, "meson", "test", "--no-rebuild", "--suite", suite, "--logbase", suite,
             "--num-processes", str((os.cpu_count() or 1) + 1),  # some tests sleep
             *(f"--no-suite={name}" for name in omitted),
-            "--timeout-multiplier", "8"]
+            "--timeout-multiplier", "16" if prefix else "8"]
     environment = {"CK_FORK": "yes" if build.name == "release" else "no",
                    "ASAN_OPTIONS": f"handle_sigill=1:handle_sigtrap=1:{os.getenv('ASAN_OPTIONS', '')}",
                    "UBSAN_OPTIONS": "halt_on_error=1:print_stacktrace=1"}

@@ -85,11 +85,12 @@ class Run:
     def wants(self, suite: str) -> bool:
         return self.options.only in (None, suite)
 
-    def suites(self, kind: str, names: Sequence[str], omitted: Sequence[str] = ("brief",)) -> None:
+    def suites(self, kind: str, names: Sequence[str], omitted: Sequence[str] = ("brief",),
+               prefix: Sequence[str] = ()) -> None:
         """omitted: suites of simulations, which tests/sim/meson.build explains."""
         for name in filter(self.wants, names):
             self.record(f"{name} ({kind})", time.monotonic(),
-                        meson_suite(ROOT / "build" / kind, name, LOGS, omitted))
+                        meson_suite(ROOT / "build" / kind, name, LOGS, omitted, prefix))
 
     def live(self, step: str, markers: str, *more: str, jobs: int = LIVE_JOBS,
              kind: str = "release", may_be_empty: bool = False) -> None:
@@ -114,16 +115,17 @@ class Run:
         if results or not may_be_empty:
             self.record(step, began, results)
 
-    def stress(self) -> None:
+    def stress(self, with_tsan: bool = False) -> None:
         """Real threads, which need the cores for themselves."""
         self.suites("release", ("stress",))
-        if self.options.all and self.wants("stress") and self.build("tsan", "stress"):
+        if with_tsan:
             self.suites("tsan", ("stress",))
+
+    def build_count(self) -> bool:
+        return os.uname().machine == "x86_64" and self.build("count", prefix=IN_BACKGROUND)
 
     def instructions(self) -> None:
         """Exit status 77 means that the recorded counts are for another compiler."""
-        if os.uname().machine != "x86_64" or not self.build("count"):
-            return
         step, log, began = "instructions", LOGS / "instructions.log", time.monotonic()
         status = run_logged(["scripts/bench", step], log, ROOT, {"POLLIS_BUILD": "build/count"})
         verdict: Verdict = "skipped" if status == 77 and not os.getenv("CI") else "failed" if status else "passed"
@@ -139,22 +141,29 @@ class Run:
         self.stress()
 
     def all_tier(self) -> None:
-        """Live tests get a quiet machine. Only a build, at the lowest priority, uses their waits."""
+        """Builds and the release simulators do not depend on time. They run one after the other at
+        the lowest priority, and so use only the waits of the other steps."""
         self.build_old_release()
-        self.live("live-alone", "not long and alone", jobs=1)
+        self.live("live-quiet", "not long and quiet", jobs=1)
         with ThreadPoolExecutor(max_workers=1) as background:
             sanitized = background.submit(self.build_without, "asan", ("stress",), IN_BACKGROUND)
+            counting = background.submit(self.build_count)
+            tsan = background.submit(self.build, "tsan", "stress", prefix=IN_BACKGROUND)
+            self.live("live-alone", "not long and alone and not quiet", jobs=1)
             self.live("live", f"not long and not alone and not {ONLY_SANITIZED} and not long_shape")
-        if sanitized.result():
-            self.live("live-asan", ONLY_SANITIZED, jobs=SANITIZED_JOBS, kind="asan")
-            self.suites("asan", ("sim", *ONLY_SANITIZED_SUITES), omitted=("full",))
-        self.suites("release", ("sim",), omitted=("brief", "scripted", "more"))
-        self.instructions()
-        self.stress()
+            # Behind that long step, a simulation could exceed its time limit.
+            simulations = background.submit(self.suites, "release", ("sim",), ("brief", "scripted", "more"), IN_BACKGROUND)
+            if sanitized.result():
+                self.live("live-asan", ONLY_SANITIZED, jobs=SANITIZED_JOBS, kind="asan")
+                self.suites("asan", ("sim", *ONLY_SANITIZED_SUITES), omitted=("full",))
+            if counting.result():
+                self.instructions()
+            simulations.result()
+        self.stress(tsan.result())
 
     def one_suite(self) -> None:
         self.suites("release", SUITES)
-        self.stress()
+        self.stress(self.wants("stress") and self.build("tsan", "stress"))
         if self.options.only in SUITES and self.build("asan"):
             self.suites("asan", SUITES)
         if self.wants("live"):

@@ -96,6 +96,26 @@ def test_only_the_long_tier_passes_with_a_known_failure(tmp_path, monkeypatch, o
     assert tiers.main() == status
 
 
+@pytest.mark.parametrize("broken", [None, "build/asan", "build/count", "build/tsan", "sim (release)"])
+def test_a_step_in_the_background_counts(tmp_path, monkeypatch, broken):
+    def run_logged(argv, log, *_):
+        log.touch()
+        return int("scripts/build" in argv and f"build/{argv[argv.index('scripts/build') + 1]}" == broken)
+
+    def meson_suite(build, suite, *_):
+        name = f"{suite} ({build.name})"
+        return [results.Result(name, "failed" if name == broken else "passed")]
+
+    for name, value in {"LOGS": tmp_path / "logs", "TIMES": tmp_path / "times.txt", "run_logged": run_logged, "meson_suite": meson_suite,
+                        "targets_without": lambda *_: [], "pytest_run": lambda *_, **__: [results.Result("live", "passed")]}.items():
+        monkeypatch.setattr(tiers, name, value)
+    monkeypatch.setattr("os.uname", lambda: os.uname_result(("", "", "", "", "x86_64")))
+    monkeypatch.setattr("sys.argv", ["scripts/test", "--all"])
+    assert tiers.main() == bool(broken)
+    steps = {line.partition("\t")[2] for line in tiers.TIMES.read_text().splitlines()}
+    assert broken or steps >= {"live-quiet", "live-alone", "live", "live-asan", "unit (asan)", "sim (release)", "instructions", "stress (tsan)"}
+
+
 def test_each_known_failure_names_a_test_and_a_text():
     for row in results.known_failures(tiers.KNOWN_FAILURES):
         path, name = row.test.split("::")

@@ -163,6 +163,7 @@ def test_a_winner_keeps_the_readers_of_a_primary_that_has_timed_out():
 
 
 @pytest.mark.alone
+@pytest.mark.quiet
 def test_a_winner_that_crashes_at_its_first_write_is_replaced():
     """Its own write may have reached no other node. The sibling then stands only if the notice comes
     within 100 ms of the winner's last frame, for which the keeper needs a free core."""

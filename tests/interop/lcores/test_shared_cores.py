@@ -61,7 +61,8 @@ def work(lab, job, seed, errors):
         errors.append(repr(e))
 
 
-@pytest.mark.alone  # the count includes preemptions by other processes
+@pytest.mark.alone
+@pytest.mark.quiet  # the count includes preemptions by other processes
 def test_lcores_that_share_cores_yield_instead_of_spinning(monkeypatch):
     monkeypatch.setenv("POLLIS_LCORES", ",".join(f"{i}@{i % min(os.cpu_count() or 1, 2)}" for i in range(4)))
     with Node("--idle-mode", "busy") as lab:
