@@ -149,27 +149,36 @@ def shrinking_is_done_in_steps(r):
     check(any(left * 1.05 < size < full for size in sizes), f"no command ran during the eviction: DBSIZE was {full}, then {sorted(sizes)}, then {left}")
 
 
+def check_refused(reply, what):
+    check(str(reply).endswith("command not allowed when used memory > 'maxmemory'."), f"{what} was not refused for memory: {reply}")
+
+
 def noeviction_refuses(r):
     r.config_set("maxmemory-policy", "noeviction")
     r.flushall()  # what that leaves is as good as free, though it takes a while to be released
-    before, refused = evicted(r), 0
-    for i in range(3 * LIMIT // len(VALUE)):
-        try:
-            r.set(f"n:{i}", VALUE)
-        except redis.ResponseError as error:
-            refused += 1
-            check(str(error).endswith("command not allowed when used memory > 'maxmemory'."), str(error))
-        if refused == 10:
+    limit, before, refusals = r.info("memory")["maxmemory"], evicted(r), []
+    for first in range(0, 3 * LIMIT // len(VALUE), PIECE):
+        pipe = r.pipeline(transaction=False)
+        for i in range(first, first + PIECE):
+            pipe.set(f"n:{i}", VALUE)
+        refusals += [reply for reply in pipe.execute(raise_on_error=False) if reply is not True]
+        if len(refusals) >= 10:
             break
-    check(refused == 10, "nothing was refused")
-    check(i > LIMIT // len(VALUE) // 3, f"writes were refused after {i}")  # half of LIMIT, as it was left
-    check(evicted(r) == before, "noeviction evicted")
-    for name in ("getset", "append", "setnx"):
+    check(len(refusals) >= 10, "nothing was refused")
+    for reply in refusals:
+        check_refused(reply, "set")
+    check(r.dbsize() > LIMIT // len(VALUE) // 3, f"writes were refused after {r.dbsize()}")  # half of LIMIT, as it was left
+    check(abs(used(r) / limit - 1) <= MARGIN, f"writes were refused at {used(r) / limit:.2%} of maxmemory")
+    # Each lcore rounds its share up by as much as 32 KB (app/db/store/budget.h). Even INFO can make one
+    # round anew, and so take a node that is just at its limit below it.
+    r.config_set("maxmemory", int(used(r) * (1 - MARGIN)))
+    for name in ("set", "getset", "append", "setnx"):
         try:
-            getattr(r, name)("other", VALUE)
-            check(False, f"{name} was not refused")
-        except redis.ResponseError:
-            pass
+            reply = getattr(r, name)("other", VALUE)
+        except redis.ResponseError as error:
+            reply = error
+        check_refused(reply, name)
+    check(evicted(r) == before, "noeviction evicted")
     check(r.get("n:0") == VALUE and r.delete("n:0") == 1, "reads and deletes go on")
 
 
