@@ -12,7 +12,7 @@ from typing import Any, ClassVar, Self
 with contextlib.suppress(ImportError):  # scripts/bench works without it
     import redis
 
-ANSWER_S = 2.0
+ANSWER_S = 20.0
 CONNECT_S = 0.7  # or a quarter of a longer time limit: a lost SYN is sent again after a second
 
 

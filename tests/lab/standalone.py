@@ -44,6 +44,12 @@ class Standalone(Cluster):
     def note(self) -> pathlib.Path:
         return self.dir(PRIMARY) / "dump.rdb.replicas"
 
+    def await_note(self) -> None:
+        """A helper thread writes the note, and no sync waits for that. Call it before a crash."""
+        history = self.replication(PRIMARY)["master_replid"]
+        wait_until(lambda: f"history {history}" in (text := self.note().read_text()) and text.count("\nreplica ") == len(self.replicas),
+                   "the note names all replicas", tolerate=(FileNotFoundError,))
+
     def files_and_mode(self, who: Who) -> list[str]:
         follows = [] if who == PRIMARY else ["--replicaof", *map(str, self.address(PRIMARY))]
         return ["--dir", str(self.dir(who)), "--save", SAVE_POINTS, *follows]

@@ -137,7 +137,7 @@ def test_neither_a_replica_nor_a_new_node_takes_a_stranger_for_a_stopped_primary
             wait_until(lambda: NO_PROOF in lab.log(3), "the replica logs the refusal")
             lab.restart(3)
             lab.ask(4, "CLUSTER", "MEET", *lab.address(2))
-            wait_until(lambda: name in lab.text(4, "CLUSTER", "NODES"), "the new node hears of the primary")
+            wait_until(lambda: any(seen[0] == name and "master" in seen[1] for seen in lab.nodes(4).values()), "the new node hears of the primary")
             lab.ask(4, "CLUSTER", "REPLICATE", name)
             wait_until(lambda: lab.counters(4)["bus_end_refused"] >= 8 or stranger.trusted, "it dials the address")
             stranger.gets_nothing(PASSWORD)

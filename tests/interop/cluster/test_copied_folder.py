@@ -42,6 +42,8 @@ def noticed(lab):
 
 
 def check_ends_as_copy(lab, who, original):
+    wait_until(lambda: len({sum("slave" in seen[1] for seen in lab.nodes(member).values()) for member in lab.members}) == 1,
+               "all members know the replica, whose new role they count too")
     before, log = noticed(lab), len(lab.log(who)) if who in lab.processes else 0
     lab.start(who, ready="Server initialized")  # it may end before its file is loaded
     assert lab.processes[who].wait(30) == 1

@@ -42,7 +42,7 @@ class Silent:
                 connection.recv(65536)
             self.answer(connection, self.says)
             if self.then_close:
-                connection.close()
+                connection.shutdown(socket.SHUT_WR)  # with unread bytes, close() would reset it and could lose a reply
 
     @staticmethod
     def answer(connection, lines):

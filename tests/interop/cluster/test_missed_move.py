@@ -51,7 +51,7 @@ def test_a_replica_that_cannot_reach_the_new_owner_learns_of_the_move_from_the_o
         move_by_keys(lab, 0, source, target)
         wait(lambda: lab.agree(*primaries), "the primaries agree")
         assert lab.ask(source, "CLUSTER", "BUMPEPOCH").startswith(b"BUMPED")
-        wait(lambda: lab.agree(*primaries), "they know the source's epoch")
+        wait(lambda: len({lab.nodes(who)[lab.endpoint(source)][2] for who in primaries}) == 1, "they know the source's epoch")
         lab.kill(source)
         lab.network.cut([(replica, target), (target, replica)])
         lab.start(replica)

@@ -42,6 +42,6 @@ def test_init_names_the_missing_right_of_the_usual_replica_user():
         host.node(7001, "--replica-set", "shop", "127.0.0.1:7001", "127.0.0.1:7002", "127.0.0.1:7003",
                   "--user", "copier", "on", ">copier-password", "+psync", "+replconf", "+ping",
                   "--masteruser", "copier", "--masterauth", "copier-password")
-        wait_until(lambda: "Replica set shop:" in host.log(host.nodes[7001]), "the node has asked the addresses")
+        wait_until(lambda: "refuses AUTH or INFO" in host.log(host.nodes[7001]), "the node has asked its own address")
         with Connection(("127.0.0.1", 7001), 60) as client, pytest.raises(Refusal, match="127.0.0.1:7001 refuses AUTH or INFO"):
             client.call("CLUSTER", "INIT")

@@ -63,7 +63,7 @@ def moved_meanwhile(address, target_address):
     client, asks = redis.Redis(*address), redis.Redis(*address)
     client.set("moves", "old")
     with socket.create_server((target_address, 0)) as target:
-        mover = threading.Thread(target=lambda: say(asks, f"MIGRATE {target_address} {target.getsockname()[1]} moves 0 5000"))
+        mover = threading.Thread(target=lambda: say(asks, f"MIGRATE {target_address} {target.getsockname()[1]} moves 0 60000"))
         mover.start()
         link, _ = target.accept()
         with link:

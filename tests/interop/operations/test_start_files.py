@@ -216,6 +216,7 @@ def test_turning_appendonly_off_again_needs_no_step(host):
     host.turn_appendonly_on()
     host.ask("CONFIG", "SET", "appendonly", "no")
     wait_until(lambda: "DB saved" in host.log(node), "the node saves")
+    wait_until(lambda: not any(pathlib.Path(host.folder).rglob("*.enabled")), "another thread removes the mark")
     end(node)
     host.assert_starts()
     assert host.ask("GET", "key") == b"new"

@@ -43,9 +43,11 @@ def switch_by_hand(stack, address, other):
     silent = stack.enter_context(socket.create_server((KERNEL_IP, 0))).getsockname()[1]
     admin.call("CLIENT", "PAUSE", 600000, "WRITE")
     for port, link, value in ((silent, "down", b"v1"), (other.port, "up", b"v2")):
+        freeze(other.process)  # PING would get -LOADING during the sync
         admin.call("REPLICAOF", KERNEL_IP, port)
         redirect = f"REDIRECT {KERNEL_IP}:{port}"
         assert ask(client, "GET k", "SET k x", "PING") == [redirect, redirect, b"PONG"]
+        other.process.send_signal(signal.SIGCONT)
         shows(admin, "master_link_status", link)
         assert ask(client, "GET k", "SET k x") == [redirect, redirect]
         assert ask(reader, "GET k", "SET k x") == [value, redirect]
@@ -61,6 +63,7 @@ def switch_by_failover(stack, address, other):
     clients = [connect(stack, address, "CLIENT CAPA redirect") for _ in range(2)]
     other.client.execute_command("REPLICAOF", *address)
     wait_until(lambda: "state=online" in fields(admin.call("INFO", "replication")).get("slave0", ""), "it has a replica")
+    wait_until(lambda: other.client.info("replication")["master_link_status"] == "up", "that has synced")
     freeze(other.process)
     admin.call("SET", "k", "v3")
     admin.call("FAILOVER", "TO", KERNEL_IP, other.port, "TIMEOUT", 1, "FORCE")

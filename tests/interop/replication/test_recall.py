@@ -42,9 +42,11 @@ SAVED = sorted(names("kept") + names("deleted"))
 LATEST = sorted(names("kept") + names("new"))
 
 
-def save_and_go_on(lab):
+def save_and_go_on(lab, noted=True):
     lab.write(mset("kept"), mset("deleted"), ["SAVE"], mset("new"), ["DEL", *names("deleted")])
     lab.await_sync()
+    if noted:
+        lab.await_note()
 
 
 def keys(lab, seconds=8):
@@ -123,6 +125,7 @@ def crash_and_compare(lab, way):
     for crash in range(1, 3):
         lab.write(["SELECT", 5], ["INCR", "crashes"], ["PFADD", "counted", crash], ["PFCOUNT", "counted"])
         lab.await_sync()
+        lab.await_note()
         lab.restart()
         assert keys(lab) == LATEST
         with Connection(lab.address(PRIMARY), tls=lab.tls) as client:
@@ -169,6 +172,7 @@ def test_the_same_with_tls(tmp_path):
 def test_a_crash_just_after_a_save_or_a_flush():
     with Standalone() as lab:
         lab.write(mset("kept"), mset("new"), ["WAIT", 1, 0], ["SAVE"], ["SET", "last", 1], ["WAIT", 1, 0])
+        lab.await_note()
         lab.restart()
         assert keys(lab) == sorted([*LATEST, b"last"])
         lab.await_sync()
@@ -182,6 +186,7 @@ def test_the_replica_that_has_the_most_may_come_last():
     with Standalone(3) as lab:
         lab.write(mset("kept"), ["SAVE"], ["SET", "new:0", 1])
         lab.await_sync()
+        lab.await_note()
         lab.strike("stop", 2)
         lab.write(*[["SET", "new:0", "x" * (1 << 20)]] * 16, mset("new"))  # more than reaches its host
         lab.await_sync(3)
@@ -199,6 +204,7 @@ def test_a_save_of_the_replica_makes_way():
     with Standalone() as lab:
         lab.write(mset("kept"), mset("new"))
         lab.await_sync()
+        lab.await_note()
         lab.ask(2, "CONFIG", "SET", "rdb-key-save-delay", 1000000)
         lab.ask(2, "BGSAVE")
         lab.ask(2, "CONFIG", "SET", "rdb-key-save-delay", 0)  # for the next snapshots
@@ -237,6 +243,7 @@ def test_shutdown_nosave_undoes_a_wrong_flush():
     with Standalone() as lab:
         lab.write(mset("kept"), mset("deleted"), ["SAVE"], ["FLUSHDB"])
         lab.await_sync()
+        lab.await_note()
         with pytest.raises(Down):
             lab.ask(PRIMARY, "SHUTDOWN", "NOSAVE")
         lab.processes[PRIMARY].wait(20)
@@ -253,6 +260,7 @@ def test_a_wrong_flush_returns_after_a_kill_but_a_file_outlasts_the_next_crash(b
             lab.await_sync()
         lab.write(mset("new"), ["FLUSHDB"], ["SET", "later", 1])
         lab.await_sync()
+        lab.await_note()
         lab.restart()
         assert keys(lab) == [b"later"]
         assert keys_in(lab.dir(PRIMARY) / "dump.rdb.replaced", tmp_path) == SAVED
@@ -273,6 +281,8 @@ def test_there_is_no_wait(case):
     with Standalone(1 if stock else 2, *options, stock=int(stock)) as lab:
         lab.write(mset("kept"), mset("new"))
         lab.await_sync()
+        if case in ("orderly_stop", "replica_has_left"):
+            lab.await_note()
         if case == "replica_has_left":
             lab.ask(2, "REPLICAOF", "NO", "ONE")
             wait_until(lambda: not lab.note().exists(), "the note is removed")
@@ -297,7 +307,7 @@ def test_a_replica_of_an_earlier_release_is_not_waited_for():
 @pytest.mark.parametrize("old", (1, 2), ids=("primary", "replica"))
 def test_beside_the_last_release_a_crash_goes_as_before(old):
     with Standalone(own_builds={old: release.node_build(release.LAST)}) as lab:
-        save_and_go_on(lab)
+        save_and_go_on(lab, noted=False)
         lab.restart()
         assert keys_at_once(lab) == SAVED
         lab.await_sync()
@@ -432,7 +442,7 @@ def test_only_a_user_who_may_write_every_key_counts():
     users = [word for name, more in rights.items()
              for word in ("--user", name, "on", ">secret", "+psync", "+replconf", "+ping", *more.split())]
     with Standalone(own={1: users, 2: ("--masteruser", "sync", "--masterauth", "secret")}) as lab:
-        save_and_go_on(lab)
+        save_and_go_on(lab, noted=False)
         assert not lab.note().exists()
         lab.ask(2, "CONFIG", "SET", "masteruser", "writes")
         lab.write(["CLIENT", "KILL", "TYPE", "replica"])
@@ -458,6 +468,7 @@ def test_a_replica_with_changes_of_its_own_offers_nothing(restarts):
         assert keys(lab) == SAVED
         lab.await_sync()  # a full sync, after which it is a copy again
         lab.write(mset("new"), ["DEL", *names("deleted")], ["WAIT", 1, 0])
+        lab.await_note()
         lab.restart()
         assert keys(lab) == LATEST
 

@@ -47,7 +47,7 @@ def test_it_serves_every_key_of_its_replica_within_two_full_syncs_and_its_load()
         full_sync_s = time.monotonic() - begun
 
         def increment():
-            with contextlib.suppress(Down), Connection(lab.address(PRIMARY)) as client:
+            with contextlib.suppress(Down), Connection(lab.address(PRIMARY), 2) as client:
                 while True:
                     client.call("INCR", "counter")
 

@@ -35,8 +35,7 @@ def check_priorities(lab, primary, distant, near):
     lab.ask(distant, "CONFIG", "SET", "replica-announced", "no")
     await_rows(lab, "slave-priority", ["10"])
     assert order_failover(lab, distant) == b"OK"
-    wait_until(lambda: lab.named(distant) != primary, "the primary changes", WAIT_S, tolerate=(Down,))
-    assert lab.named(distant) == near
+    assert wait_until(lambda: {lab.named(distant)} - {primary}, "the primary changes", WAIT_S, tolerate=(Down,)) == {near}
 
 
 @pytest.mark.long

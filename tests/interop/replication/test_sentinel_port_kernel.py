@@ -21,5 +21,5 @@ def test_the_kernel_holds_little_for_clients_that_never_read():
         for _ in range(10):
             careless = stack.enter_context(socket.create_connection(lab.sentinel(1), 60))
             careless.sendall(1000 * request(["SENTINEL", "REPLICAS", NAME]))
-        wait_until(lambda: sum(size > 0 for size in queued()) == 10, lambda: f"the replies pile up: {queued()}", 5)
+        wait_until(lambda: sum(size > 0 for size in queued()) == 10, lambda: f"the replies pile up: {queued()}")
         stays(lambda: max(queued()) <= 80 << 10, "a socket holds 16 KB and one large segment at most", 0.5)

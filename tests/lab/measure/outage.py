@@ -22,6 +22,7 @@ from lab.quick_election import role
 
 PEER = "valkey-9.1"
 OURS = "pollis"
+SEEK_S = 2.0  # for each attempt of a Seeker
 RETRY_S = 0.002
 PIPELINE = 32
 WAIT_S = 90
@@ -77,7 +78,7 @@ class Seeker(Punctual):
 
     def turn(self) -> None:
         try:
-            self.link = self.link or Connection(self.address)
+            self.link = self.link or Connection(self.address, SEEK_S)
             self.link.call("SET", f"{{{self.key}}}:sought", 1)
             self.accepted_s, self.stopping = time.monotonic(), True
             self.accepted.put(self)
