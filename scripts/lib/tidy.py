@@ -248,7 +248,7 @@ def blank(text: str) -> str:
     def spaces(match: re.Match[str]) -> str:
         word = match.group()
         kept = word[0] if word[0] in "\"'" else " "
-        inner = "".join(c if c == "\n" else " " for c in word[1:-1])
+        inner = "\n".join(" " * len(line) for line in word[1:-1].split("\n"))
         return kept + inner + (word[-1] if kept != " " else " ")
     return re.sub(pattern, spaces, text, flags=re.S)
 
@@ -420,7 +420,8 @@ def check_globals(tree: Tree) -> Iterator[Finding]:
                 yield Finding("globals", s.path, line_of(s.bare, inner.start()), "static data of a function that can change: give it an owner")
         text = re.sub(r"^[ \t]*#(?:[^\n]*\\\n)*[^\n]*", lambda m: re.sub(r"[^\n]", " ", m.group()), s.bare, flags=re.M)
         depth, start = 0, 0
-        for at, c in enumerate(text):
+        for mark in re.finditer("[{};]", text):
+            at, c = mark.start(), mark.group()
             if c == "{" and depth == 0 or c == ";" and depth == 0:
                 head = text[start:at]
                 if c == ";" or head.rstrip().endswith("="):

@@ -10,6 +10,7 @@ from __future__ import annotations
 
 import argparse
 import dataclasses
+import functools
 import re
 import select
 import socket
@@ -309,6 +310,7 @@ def with_sorted_names(push: bytes, run: bytes) -> bytes:
     return re.sub(push, lambda one: run[one.start():one.start(1)] + next(names) + run[one.end(1):one.end()], run)
 
 
+@functools.lru_cache(64)  # most clients hear nothing new in a step
 def masked(heard: bytes) -> bytes:
     for pattern, to in MASKS:
         heard = pattern.sub(to, heard)
@@ -384,10 +386,10 @@ def heard_the_same(theirs: Side, ours: Side) -> bool:
 
 
 def without_known_differences(story: list[Step], is_left_out: Callable[..., bool]) -> list[Step]:
-    """Drop each step that would complete the pattern of a known difference."""
+    """Drop each step that would complete the pattern of a known difference. None needs all of a long word."""
     kept: list[Step] = []
     for step in story:
-        if not is_left_out(*(call for one in [*kept, step] for call in one.calls)):
+        if not is_left_out(*([word[:TEXT_MAX] for word in call] for one in [*kept, step] for call in one.calls)):
             kept.append(step)
     return kept
 
