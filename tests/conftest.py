@@ -15,7 +15,7 @@ from lab import SHAPES, Missing, drawn_from, drivers
 from lab.network import isolate
 
 STALL_S = 5
-REPEATS, CARD_REPEATS = 4, 8  # --all runs 1 in so many repeats; on the card, of each of its two shapes
+REPEATS, RARE_REPEATS = 4, 8  # --all runs 1 in so many repeats; rare: on kernel sockets, and in each shape of the card
 CARD_SHAPES = [name for name, shape in SHAPES.items() if shape.on_card]
 ON_TAPS = re.compile(r"diff/|interop/(?!network/test_drivers|operations/test_startup_errors)")  # of the core tests
 
@@ -62,7 +62,7 @@ def id_of(item):
 
 def pytest_itemcollected(item):
     """Leaves most repeats to --long. The test's name alone decides, so --all always runs the same ones."""
-    count = CARD_REPEATS if any(map(item.get_closest_marker, CARD_SHAPES)) else REPEATS
+    count = RARE_REPEATS if any(map(item.get_closest_marker, (*CARD_SHAPES, "kernel"))) else REPEATS
     if item.get_closest_marker("repeat") and zlib.crc32(id_of(item).encode()) % count != 1:
         item.add_marker("long_shape")
 

@@ -10,7 +10,7 @@ sim_cluster_dep = declare_dependency(link_with: sim_cluster_lib, include_directo
 sim_cluster = executable('sim_cluster', files('main.c', 'outage.c', 'placement.c', 'trials.c'), dependencies: sim_cluster_dep, c_args: march)
 seeds = unsanitized ? '200' : '40'
 test('sim/cluster', sim_cluster, args: ['--seeds', seeds] + other_seeds, suite: ['sim', 'full'], priority: 1, timeout: 300)
-test('sim/cluster_defaults', sim_cluster, args: ['--defaults', '--seeds', unsanitized ? '250' : '50'] + other_seeds, suite: ['sim', 'full'], priority: 1, timeout: 300)
+test('sim/cluster_defaults', sim_cluster, args: ['--defaults', '--seeds', unsanitized ? '125' : '50'] + other_seeds, suite: ['sim', 'full'], priority: 1, timeout: 300)
 test('sim/cluster_brief', sim_cluster, args: ['--defaults', '--seeds', unsanitized ? '60' : '10'] + other_seeds, suite: ['sim', 'brief'], timeout: 300)
 test('sim/cluster_quick', sim_cluster, args: ['--quick', '--seeds', unsanitized ? '20' : '4'] + other_seeds, suite: 'sim', timeout: 300)
 test('sim/cluster_outage', sim_cluster, args: ['--seeds', unsanitized ? '3' : '1', '--nodes', '60', '--kill-third'] + other_seeds, suite: 'sim', timeout: 300)
@@ -19,6 +19,7 @@ foreach kind : ['crash', 'zone']
   test('sim/cluster_outage_' + kind, sim_cluster, args: ['--seeds', '1', '--nodes', '24', '--outage', kind, '--shard-timeout', '100'], suite: 'sim', timeout: 300)
 endforeach
 if unsanitized
+  test('sim/cluster_defaults_more', sim_cluster, args: ['--defaults', '--first', '126', '--seeds', '125'], suite: ['sim', 'more'], timeout: 300)
   test('sim/cluster_meet', sim_cluster, args: ['--seeds', '1', '--nodes', '102', '--meet', '--outage', 'crash'], suite: 'sim', timeout: 300)
   test('sim/cluster_twice', sim_cluster, args: ['--seeds', '10', '--first', '1000001', '--twice'], suite: 'sim', timeout: 300)
 else
