@@ -21,6 +21,7 @@ from lab.job_queues import FRAMEWORKS, WORKERS, Application, program, tokens_in
 from lab.manual import code_blocks
 from lab.replica_set import PASSWORD, url_of
 from lab.sentinels import SentinelSet
+from lab.service_address import ServiceSet
 
 pytestmark = [pytest.mark.long, pytest.mark.alone, pytest.mark.timeout(1200)]
 
@@ -123,6 +124,13 @@ def installed():
     """Skips a test before any server starts."""
     for framework in FRAMEWORKS:
         program(framework)
+
+
+def test_no_worker_stops_and_no_job_is_lost_at_a_service_address():
+    """RQ's URL has the manual's option. Without it, a busy worker exits at a reset."""
+    with ServiceSet(*OPTIONS, "--cluster-shard-timeout", "100") as lab:
+        url = url_of(lab.service)
+        check_trial(lab, {**dict.fromkeys(FRAMEWORKS, url), "RQ": f"{url}?retry_on_timeout=true"})
 
 
 @pytest.mark.shapes("kernel")
