@@ -1,5 +1,5 @@
 """Unpacks client libraries from a newer Debian: go-redis with a compiler, of which Debian 12 has only
-version 5, Ruby's redis-client, which it lacks, and Sidekiq 7, which uses that.
+version 5, Ruby's redis-client, which it lacks, and redis-rb 6 and Sidekiq 7, which use that.
 
 scripts/install-deps --long runs this file. Nothing is installed on the machine.
 """
@@ -23,7 +23,7 @@ def main() -> None:
     try:
         archive.unpacked(COMPILER.name, ["golang-go"], dependencies=True)
         archive.unpacked(LIBRARY.name, PACKAGES, dependencies=False)
-        archive.unpacked("redis-client", ["ruby-redis-client"], dependencies=False)
+        archive.unpacked("redis-client", ["ruby-redis-client", "ruby-redis"], dependencies=False)
         Archive(SIDEKIQ_SUITE, architecture).unpacked("sidekiq", SIDEKIQ, dependencies=False)
     except Unavailable as error:
         sys.exit(f"client libraries: {error}")

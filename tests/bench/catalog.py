@@ -12,6 +12,7 @@ class Benchmark(NamedTuple):
 VHOST = Benchmark("vhost.cli", "the main table, or those that --only names")
 TABLES = ("scripts", "aof")
 BENCHMARKS = {
+    "address": Benchmark("address", "a service address: the gap of each library, beside Valkey's sentinels; new connections", "release", "--long"),
     "backup": Benchmark("backup", "the pause of pollis-backup, and the time and memory of a restore", "node", "--all"),
     "bulk": Benchmark("bulk", "saves and rewrites on a slow disk, and a migration of mixed data", "release", "--all"),
     "busy-set": Benchmark("busy_set", "a replica set: writers on a full link beside Valkey, and silent members beside a release", "release", "--all"),

@@ -46,12 +46,12 @@ def ruby_program(source: str) -> list[str]:
 
 
 def redis_client_program(source: str) -> list[str]:
-    """It runs with the gem redis-client, which scripts/lib/newer_clients.py has unpacked."""
+    """It runs with the gems redis-client and redis 6, which scripts/lib/newer_clients.py has unpacked."""
     require_library("ruby-connection-pool", "ruby", "-e", "require 'connection_pool'")
     root = pathlib.Path(CACHE, "platforms", "redis-client")
     if not (root / "packages").exists():
         raise Missing("Ruby's redis-client not found: run scripts/install-deps --long")
-    return ["ruby", *(f"-I{folder}" for folder in root.glob("usr/**/gems/redis-client-*/lib")), f"{SOURCES}/{source}"]
+    return ["ruby", *(f"-I{folder}" for folder in root.glob("usr/**/gems/redis-*/lib")), f"{SOURCES}/{source}"]
 
 
 def sidekiq_program(source: str) -> list[str]:

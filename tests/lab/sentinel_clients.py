@@ -1,21 +1,29 @@
-"""Client libraries that increment a key through sentinels, or through one plain address.
+"""Client libraries that use a key through sentinels, or through one plain address.
 
-The programs are tests/interop/clients/sentinel.*. Each takes Settings as JSON, ignores errors, and
-prints the Unix time and the value after each success.
+The programs are tests/interop/clients/sentinel.*. Each takes Settings as JSON, prints its library's
+version, and repeats a call that has raised an error. It prints the Unix time and the value after
+each success. What it calls depends on its kind:
+
+    busy        INCR, all the time
+    idle        INCR, once for each line of its input
+    blocked     BLPOP without a timeout
+    subscribed  SUBSCRIBE; the key is its channel
 """
 from __future__ import annotations
 
 import json
 import re
+import subprocess
 from collections.abc import Sequence
 from typing import NamedTuple
 
-from lab.client_programs import go_program, node_program, python_program, redis_client_program, ruby_program
+from lab.client_programs import go_program, node_program, php_program, python_program, redis_client_program, ruby_program
 from lab.expect import check
 from lab.process import Processes
 from lab.replica_set import NAME, PASSWORD
 
-LIBRARIES = ("redis-py", "ioredis", "node-redis", "go-redis", "redis-rb", "redis-client")
+LIBRARIES = ("redis-py", "ioredis", "node-redis", "go-redis", "redis-rb", "redis-client")  # that can ask sentinels
+KINDS = ("busy", "idle", "blocked", "subscribed")
 
 
 def program(library: str, folder: str) -> list[str]:
@@ -26,6 +34,10 @@ def program(library: str, folder: str) -> list[str]:
         return go_program("sentinel.go", folder)
     if library == "redis-rb":
         return [*ruby_program("sentinel.rb"), "redis"]
+    if library == "redis-rb-6":
+        return [*redis_client_program("sentinel.rb"), "redis"]
+    if library == "php-redis":
+        return php_program("sentinel.php")
     if library == "redis-client":
         return [*redis_client_program("sentinel.rb"), library]
     return [*node_program("sentinel.js"), library]
@@ -38,6 +50,8 @@ class Settings(NamedTuple):
     reply_ms: int = 0
     password: str = PASSWORD
     pause_ms: int = 5
+    url: str = ""  # a library that takes a URL gets nothing else
+    kind: str = "busy"
 
 
 class Writer:
@@ -45,11 +59,21 @@ class Writer:
 
     def __init__(self, programs: Processes, label: str, argv: Sequence[str], settings: Settings) -> None:
         addresses = [{"host": host, "port": port} for host, port in settings.addresses]
-        self.programs, self.label = programs, label
-        self.process = programs.start(label, [*argv, json.dumps({**settings._asdict(), "addresses": addresses, "key": label})])
+        self.programs, self.label, self.kind = programs, label, settings.kind
+        self.process = programs.start(label, [*argv, json.dumps({**settings._asdict(), "addresses": addresses, "key": label})],
+                                      stdin=subprocess.PIPE, bufsize=0)
+
+    def version(self) -> str:
+        """It is empty until the program has started."""
+        return "".join(re.findall(r"^version (.*)\n", self.programs.log(self.process), re.MULTILINE))
+
+    def wake(self) -> None:
+        """Makes an idle client write."""
+        assert self.process.stdin
+        self.process.stdin.write(b"\n")
 
     def writes(self) -> list[tuple[float, int]]:
-        """The time and the value of each acknowledged write."""
+        """The time and the value of each acknowledged write, element or message."""
         lines = re.findall(r"^(\d+\.\d+) (\d+)\n", self.programs.log(self.process), re.MULTILINE)
         return [(float(at), int(value)) for at, value in lines]
 

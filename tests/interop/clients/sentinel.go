@@ -1,7 +1,8 @@
-// sentinel SETTINGS: increments a key with go-redis until it is killed. See lab/sentinel_clients.py.
+// sentinel SETTINGS: a client of go-redis that runs until it is killed. See lab/sentinel_clients.py.
 package main
 
 import (
+	"bufio"
 	"context"
 	"encoding/json"
 	"fmt"
@@ -13,8 +14,8 @@ import (
 
 func main() {
 	var settings struct {
-		Name, Password, Key string
-		Addresses           []struct {
+		Name, Password, Key, Kind, URL string
+		Addresses                      []struct {
 			Host string
 			Port int
 		}
@@ -34,10 +35,43 @@ func main() {
 	for _, address := range settings.Addresses {
 		options.Addrs = append(options.Addrs, fmt.Sprintf("%s:%d", address.Host, address.Port))
 	}
-	client := redis.NewUniversalClient(&options)
-	for {
-		if value, err := client.Incr(context.Background(), settings.Key).Result(); err == nil {
-			fmt.Printf("%.6f %d\n", float64(time.Now().UnixMicro())/1e6, value)
+	var client redis.UniversalClient
+	if settings.URL == "" {
+		client = redis.NewUniversalClient(&options)
+	} else if parsed, err := redis.ParseURL(settings.URL); err == nil {
+		client = redis.NewClient(parsed)
+	} else {
+		panic(err)
+	}
+
+	ctx := context.Background()
+	report := func(value any) { fmt.Printf("%.6f %v\n", float64(time.Now().UnixMicro())/1e6, value) }
+	call := func() error {
+		switch settings.Kind {
+		case "subscribed":
+			for message := range client.Subscribe(ctx, settings.Key).Channel() {
+				report(message.Payload)
+			}
+			return nil
+		case "blocked":
+			reply, err := client.BLPop(ctx, 0, settings.Key).Result()
+			if err == nil {
+				report(reply[1])
+			}
+			return err
+		default:
+			value, err := client.Incr(ctx, settings.Key).Result()
+			if err == nil {
+				report(value)
+			}
+			return err
+		}
+	}
+
+	fmt.Println("version", redis.Version())
+	for input := bufio.NewScanner(os.Stdin); settings.Kind != "idle" || input.Scan(); {
+		for call() != nil {
+			time.Sleep(settings.Pause * time.Millisecond)
 		}
 		time.Sleep(settings.Pause * time.Millisecond)
 	}

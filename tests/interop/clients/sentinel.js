@@ -1,10 +1,14 @@
-// node sentinel.js LIBRARY SETTINGS: increments a key with ioredis or node-redis until it is killed.
-// See lab/sentinel_clients.py.
-const { name, addresses, password, key, connect_ms, reply_ms, pause_ms } = JSON.parse(process.argv[3]);
+// node sentinel.js LIBRARY SETTINGS: a client of ioredis, node-redis or valkey-glide that runs until
+// it is killed. See lab/sentinel_clients.py.
+const readline = require("node:readline");
+const { setTimeout: wait } = require("node:timers/promises");
+
+const { name, addresses, url, password, key, kind, connect_ms, reply_ms, pause_ms } = JSON.parse(process.argv[3]);
+const report = (value) => console.log((Date.now() / 1000).toFixed(3), String(value));
 
 function ioredis() {
 	const Redis = require("ioredis");
-	return new Redis({
+	return new Redis(url || {
 		password,
 		...(name ? { name, sentinels: addresses } : addresses[0]),
 		...(connect_ms && { connectTimeout: connect_ms }),
@@ -24,16 +28,50 @@ async function nodeRedis() {
 			nodeClientOptions: { password, socket },
 			sentinelClientOptions: { socket: connecting },
 		})
-		: library.createClient({ password, socket: { ...socket, ...addresses[0] } });
+		: library.createClient(url ? { url } : { password, socket: { ...socket, ...addresses[0] } });
 	await client.on("error", () => {}).connect();
 	return client;
 }
 
+// It takes neither a URL nor sentinels.
+function glide() {
+	const { GlideClient, Logger } = require("valkey-glide");
+	Logger.init("off");
+	const pubsubSubscriptions = { channelsAndPatterns: { 0: new Set([key]) }, callback: ({ message }) => report(message) };
+	return GlideClient.createClient({ addresses, credentials: { password }, ...(kind === "subscribed" && { pubsubSubscriptions }) });
+}
+
+// Each library renews a subscription by itself.
+const library = {
+	ioredis: {
+		package: "ioredis",
+		open: ioredis,
+		pop: async (client) => (await client.blpop(key, 0))[1],
+		subscribe: (client) => client.on("message", (_, message) => report(message)).subscribe(key),
+	},
+	"node-redis": {
+		package: "redis",
+		open: nodeRedis,
+		pop: async (client) => (await client.blPop(key, 0)).element,
+		subscribe: (client) => client.subscribe(key, report),
+	},
+	"valkey-glide": {
+		package: "valkey-glide",
+		open: glide,
+		pop: async (client) => (await client.blpop([key], 0))[1],
+		subscribe: () => setInterval(() => {}, 60000), // its connection does not keep the process alive
+	},
+}[process.argv[2]];
+
 async function main() {
-	const client = process.argv[2] === "ioredis" ? ioredis() : await nodeRedis();
-	for (;;) {
-		await client.incr(key).then((value) => console.log((Date.now() / 1000).toFixed(3), String(value)), () => {});
-		await new Promise((done) => setTimeout(done, pause_ms));
+	console.log("version", require(`${process.env.NODE_PATH}/${library.package}/package.json`).version);
+	const client = await library.open();
+	if (kind === "subscribed") return library.subscribe(client);
+	const call = () => (kind === "blocked" ? library.pop(client) : client.incr(key)).then(report).then(() => true, () => false);
+	const input = kind === "idle" && readline.createInterface({ input: process.stdin })[Symbol.asyncIterator]();
+	while (!input || !(await input.next()).done) {
+		while (!(await call())) await wait(pause_ms);
+		await wait(pause_ms);
 	}
 }
 

@@ -1,10 +1,9 @@
-"""sentinel.py SETTINGS: increments a key with redis-py until it is killed. See lab/sentinel_clients.py."""
-import contextlib
+"""sentinel.py SETTINGS: a client of redis-py that runs until it is killed. See lab/sentinel_clients.py."""
 import json
 import sys
 import time
 
-from redis import Redis, RedisError, Sentinel
+from redis import Redis, RedisError, Sentinel, __version__
 
 settings = json.loads(sys.argv[1])
 addresses = [(each["host"], each["port"]) for each in settings["addresses"]]
@@ -14,10 +13,33 @@ if settings["name"]:
     # By default it tries a dead sentinel three more times, after pauses of up to 2, 4 and 8 s.
     options = {**timeouts, "retry": None} if timeouts else None
     client = Sentinel(addresses, sentinel_kwargs=options, **timeouts).master_for(settings["name"], password=settings["password"])
+elif settings["url"]:
+    client = Redis.from_url(settings["url"])
 else:
     client = Redis(*addresses[0], password=settings["password"], **timeouts)
-while True:
-    with contextlib.suppress(RedisError):
-        value = client.incr(settings["key"])
-        print(f"{time.time():.6f} {value!r}", flush=True)
+key, kind = settings["key"], settings["kind"]
+
+
+def report(value: int | bytes) -> None:
+    print(f"{time.time():.6f} {int(value)}", flush=True)
+
+
+def call() -> bool:
+    try:
+        if kind == "subscribed":
+            with client.pubsub(ignore_subscribe_messages=True) as subscriber:
+                subscriber.subscribe(key)
+                for message in subscriber.listen():
+                    report(message["data"])
+        else:
+            report(client.blpop([key], 0)[1] if kind == "blocked" else client.incr(key))
+    except RedisError:
+        return False
+    return True
+
+
+print("version", __version__, flush=True)
+while kind != "idle" or sys.stdin.readline():
+    while not call():
+        time.sleep(settings["pause_ms"] / 1000)
     time.sleep(settings["pause_ms"] / 1000)
