@@ -129,8 +129,10 @@ def test_one_shard_survives_a_frozen_primary(host, option):
     check("\nhello\n" in text and (option not in start or "shop\n10.78.0.11\n6379\n" in text), text)
     text = output(host, *freeze)
     check("cause confirmed_silence" in text and re.search(r"gap of [\d.]+ ms.*\n.*lost: 0 of [1-9]", text), text)
+    plain_client = re.compile(r"plain client of redis://10\.78\.0\.10 saw a gap of [\d.]+ ms, and lost 0 of [1-9]")
+    check(bool(plain_client.search(text)) == (option in start), text)
     text = wait_until(lambda: output(host, "scripts/cluster", "--failover"), "the shard is whole again", tolerate=(AssertionError,))
-    check(re.search(r"lost: 0 of [1-9]", text), text)
+    check(re.search(r"lost: 0 of [1-9]", text) and bool(plain_client.search(text)) == (option in start), text)
     output(host, *stop)
     check(set(os.listdir("/run/netns")) == {host.name, host.peer.name}, "the namespace is gone")
 

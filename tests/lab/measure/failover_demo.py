@@ -1,14 +1,17 @@
 """For scripts/cluster --failover and --freeze: ends or stops a primary under load, and prints the
 winner's timeline.
 
-Arguments: the primary's IP address, its process ID, and "kill" or "freeze".
+Arguments: the primary's IP address, its process ID, "kill" or "freeze", and the service address,
+which may be empty.
 """
 import os
 import signal
 import sys
+import time
 
-from lab import PORT, Down, Refusal, wait_until
-from lab.measure.failover_probe import STEPS, Outcome, Shard, probe, ready_shard
+from lab import PORT, Connection, Down, Refusal, wait_until
+from lab.background import Background, running
+from lab.measure.failover_probe import GIVE_UP_S, STEPS, Outcome, Shard, probe, ready_shard
 
 FAULTS = {"kill": ("Killed", signal.SIGKILL), "freeze": ("Froze", signal.SIGSTOP)}
 MEANINGS = {
@@ -19,6 +22,38 @@ MEANINGS = {
     "save": "it saved its new role",
     "switch": "its data lcores began to serve",
 }
+
+
+class PlainClient(Background):
+    """Writes at one address, and connects again after an error. No timeout helps it to leave a lost host."""
+
+    def __init__(self, ip: str) -> None:
+        super().__init__("at the service address", 0.001)
+        self.ip = ip
+        self.link: Connection | None = None
+        self.writes = self.lost = self.value = 0
+        self.acknowledged_s = self.gap_s = 0.0
+
+    def turn(self) -> None:
+        try:
+            self.link = self.link or Connection((self.ip, PORT), GIVE_UP_S)
+            value = self.link.call("INCR", "plain-client")
+        except (Down, Refusal):
+            self.hang_up()
+            return
+        now_s = time.monotonic()
+        self.gap_s = max(self.gap_s, now_s - (self.acknowledged_s or now_s))
+        self.lost += max(0, self.value + 1 - value)
+        self.writes, self.value, self.acknowledged_s = self.writes + 1, value, now_s
+
+    def hang_up(self) -> None:
+        if self.link:
+            self.link.close()
+        self.link = None
+
+    def await_write(self) -> None:
+        since_s = time.monotonic()
+        wait_until(lambda: self.acknowledged_s > since_s, f"a write at {self.ip} succeeds", GIVE_UP_S)
 
 
 def show(ip: str, how: str, shard: Shard, outcome: Outcome) -> None:
@@ -35,13 +70,23 @@ def show(ip: str, how: str, shard: Shard, outcome: Outcome) -> None:
 
 
 def main() -> None:
-    ip, pid, how = sys.argv[1], int(sys.argv[2]), sys.argv[3]
+    ip, pid, how, service_ip = sys.argv[1], int(sys.argv[2]), sys.argv[3], sys.argv[4]
+    clients = [PlainClient(service_ip)] if service_ip else []
     try:
         shard = wait_until(lambda: ready_shard((ip, PORT)),
                            f"the cluster is ok, and {ip} has a replica that is in sync",
                            tolerate=(Down,))
         assert shard
-        show(ip, how, shard, probe(shard, lambda: os.kill(pid, FAULTS[how][1])))
+        with running(*clients):
+            for client in clients:
+                client.await_write()
+            outcome = probe(shard, lambda: os.kill(pid, FAULTS[how][1]))
+            for client in clients:
+                client.await_write()
+        show(ip, how, shard, outcome)
+        for client in clients:
+            print(f"A plain client of redis://{client.ip} saw a gap of {client.gap_s * 1000:.1f} ms, "
+                  f"and lost {client.lost} of {client.writes} writes.")
     except (AssertionError, Down, Refusal) as error:
         sys.exit(f"cluster: {error}")
     finally:
