@@ -185,7 +185,8 @@ def test_a_first_cluster_on_separate_machines():
 def test_one_shard():
     require("haproxy")
     directives, start, create = blocks("start/one-shard.md", "Setting up three machines")
-    (start_proxy,) = blocks("start/one-shard.md", "One address")
+    (start_proxy,) = blocks("start/one-shard.md", "Networks that cannot move an address")
+    (change,) = blocks("start/one-shard.md", "Adding, changing and removing it")
     with Machines(4) as (*machines, desk):
         primary, *replicas = machines
         for machine in machines:
@@ -204,7 +205,12 @@ def test_one_shard():
         fill(winner)
         assert client(winner).info("cluster")["failover_last_cause"] == "confirmed_silence"
         desk.run(f"until [ \"$(redis-cli -p 6380 DBSIZE)\" = {KEYS} ]; do sleep 0.1; done")
+        desk.run(f"until [ \"$(redis-cli -h 192.0.2.100 DBSIZE)\" = {KEYS} ]; do sleep 0.1; done")
         primary.run("kill -CONT $(systemctl show -p MainPID --value pollis)")
+        for machine in machines:
+            machine.run(change)
+        desk.run(f"until [ \"$(redis-cli -h 192.0.2.101 DBSIZE)\" = {KEYS} ]; do sleep 0.1; done")
+        assert "Service address 192.0.2.101: held by " in desk.run("pollis-status 192.0.2.101 || true")
 
 
 @contextlib.contextmanager
@@ -235,7 +241,7 @@ def test_moving_from_sentinel_and_back():
         start_redis(old)
         fill(old)
         for machine in machines:
-            machine.append(CONFIG, re.sub("replica-set .*", "", directives) if machine is first else directives)
+            machine.append(CONFIG, re.sub("(replica-set|service-address) .*", "", directives) if machine is first else directives)
             machine.run(start)
         with writing_at(old) as acknowledged:
             first.run(follow)
@@ -244,6 +250,7 @@ def test_moving_from_sentinel_and_back():
         first.run(found)
         await_keys(machines, KEYS + 1)
         assert int(client(first).get("counter")) == acknowledged()
+        assert old.run("until redis-cli -h 192.0.2.100 GET counter; do sleep 0.1; done") == str(acknowledged())
         wait_until(lambda: all(client(machine).info()["sync_ready"] for machine in machines), "the set is ready")
 
         start_redis(old)
