@@ -12,6 +12,7 @@
 #include "app/db/exec/text.h"
 #include "app/node/cluster/node_label.h"
 #include "app/node/loop/node.h"
+#include "app/node/service_address/service.h"
 #include "app/sys/threads/folder.h"
 #include "cluster/core/view.h"
 #include "cluster/sync/sync_switch.h"
@@ -649,6 +650,47 @@ sync_switch_waits(const struct risk_input *in, struct text *detail)
 	       (c->consent.on && sync_switch_primary_is_off(c));
 }
 
+/* ---- the service address ---- */
+
+static struct address_service_trouble
+address_trouble(const struct risk_input *in)
+{
+	const struct address_service *service = in->node->address_service;
+	return service != nullptr ? address_service_trouble(service)
+				  : (struct address_service_trouble){};
+}
+
+static bool
+service_address_conflict(const struct risk_input *in, struct text *detail)
+{
+	char addresses[SERVICE_ADDRESS_TEXT_MAX];
+	const struct address_service_trouble trouble = address_trouble(in);
+	if (!trouble.has_rival)
+		return false;
+	const struct address_service_figures f = address_service_figures(in->node->address_service);
+	const uint8_t *mac = trouble.rival.bytes;
+	text_add(detail, "%02x:%02x:%02x:%02x:%02x:%02x answers for %s", mac[0], mac[1], mac[2],
+		 mac[3], mac[4], mac[5], service_address_text(&f.address, ',', addresses));
+	return true;
+}
+
+static bool
+service_address_differs(const struct risk_input *in, struct text *detail)
+{
+	char addresses[SERVICE_ADDRESS_TEXT_MAX];
+	const struct address_service_trouble trouble = address_trouble(in);
+	if (!trouble.has_differing)
+		return false;
+	const char *wish = service_address_text(&trouble.wished, ',', addresses);
+	if (!service_address_exists(&trouble.wished))
+		wish = "none";
+	else if (service_address_equal(&trouble.wished, &in->config->service_address))
+		wish = "another port or tls-port";
+	uint32_t member = view_find(in->cluster, &trouble.differing);
+	text_add(detail, "%s has %s", node_name(in->cluster, member).text, wish);
+	return true;
+}
+
 /* ---- the table ---- */
 
 #define ANY_NODE false
@@ -719,6 +761,11 @@ const struct risk risk_table[] = {
 	 "A node reports cluster_state:fail",
 	 "Resolve the other risks, start the primaries that are down, or check the links between "
 	 "the bus ports. A new node of a replica set logs what it waits for, such as CLUSTER INIT."},
+	{"service_address_conflict", RISK_CRITICAL, service_address_conflict, CLUSTER, 0,
+	 "PollisServiceAddressConflict", 0,
+	 "Another host uses the service address",
+	 "Take the address from that host, or give each member a free one with CONFIG SET "
+	 "service-address and CONFIG REWRITE. The report ends within a minute."},
 	{"replica_behind", RISK_WARNING, replica_behind, ANY_NODE, 0, "PollisReplicaDisconnected", 300,
 	 "A replica is not up to date",
 	 "Remove the cause that master_link_error names in its INFO, such as a wrong masterauth. "
@@ -758,6 +805,10 @@ const struct risk risk_table[] = {
 	 "A change of sync-replication is not in force, which can prevent a failover",
 	 "Run CONFIG SET sync-replication with the same value on all nodes of the shard. Start "
 	 "those that are down, or remove them with CLUSTER FORGET."},
+	{"service_address_differs", RISK_WARNING, service_address_differs, CLUSTER, 5,
+	 "PollisServiceAddressDiffers", 300,
+	 "The members differ about the service address, so no change of it takes effect",
+	 "Give each the same service-address, port and tls-port, and upgrade those that run 0.5.0."},
 	{"few_primaries", RISK_WARNING, few_primaries, CLUSTER, 0, "PollisFewPrimaries", 900,
 	 "Too few primaries can vote in a failover",
 	 "Use at least three shards, or sync-replication."},

@@ -169,6 +169,15 @@ groups:
             down, or check the links between the bus ports. A new node of a replica set logs what it
             waits for, such as CLUSTER INIT.
 
+      - alert: PollisServiceAddressConflict
+        expr: redis_cluster_risk_service_address_conflict{job="pollis"} == 1
+        labels: {severity: critical, risk: service_address_conflict}
+        annotations:
+          summary: >-
+            Another host uses the service address. Take the address from that host, or give each
+            member a free one with CONFIG SET service-address and CONFIG REWRITE. The report ends
+            within a minute.
+
       - alert: PollisReplicaDisconnected
         expr: redis_cluster_risk_replica_behind{job="pollis"} == 1
         for: 5m
@@ -265,6 +274,15 @@ groups:
             A change of sync-replication is not in force, which can prevent a failover. Run CONFIG
             SET sync-replication with the same value on all nodes of the shard. Start those that are
             down, or remove them with CLUSTER FORGET.
+
+      - alert: PollisServiceAddressDiffers
+        expr: redis_cluster_risk_service_address_differs{job="pollis"} == 1
+        for: 5m
+        labels: {severity: warning, risk: service_address_differs}
+        annotations:
+          summary: >-
+            The members differ about the service address, so no change of it takes effect. Give each
+            the same service-address, port and tls-port, and upgrade those that run 0.5.0.
 
       - alert: PollisFewPrimaries
         expr: redis_cluster_risk_few_primaries{job="pollis"} == 1

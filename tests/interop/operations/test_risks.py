@@ -18,8 +18,10 @@ import pytest
 from lab import ROOT, Bridge, Cluster, Connection, Down, Node, Processes, RedisServer, Refusal, fields, keeper, release, require, run, stays, wait_until
 from lab.aof import Disk
 from lab.imports import tag_of
+from lab.network import NET
 from lab.node import NODE_IP
 from lab.risk_table import RISKS, WRITERS, rewritten
+from lab.service_address import SERVICE_IP
 from lab.tls import EC_KEY, Certificates
 
 MONITORING = f"{ROOT}/app/tools/monitoring"
@@ -605,6 +607,31 @@ def test_shards_of_two():
         lab.recover("stop", 4)
         lab.shows("takeover_needed shard_stopped replica_behind no_replica shard_needs_zone")
         lab.ask(4, "CLUSTER", "FAILOVER", "TAKEOVER")
+        lab.shows()
+
+
+@LONG
+@pytest.mark.timeout(900)
+def test_a_service_address_that_differs_or_is_taken():
+    free = f"{NET}.101"
+    with Watched(3, ["--replica-set", "shop", *(f"{NET}.{10 + who}:6379" for who in (1, 2, 3))]) as lab:
+        wait_until(lambda: lab.ask(1, "CLUSTER", "INIT"), "the set is founded", WAIT_S, tolerate=(Refusal,))
+        lab.shows()
+        lab.tool("ip", "addr", "add", f"{SERVICE_IP}/24", "dev", "br0")
+        mac = json.loads(lab.tool("ip", "-json", "link", "show", "br0"))[0]["address"]
+        for who in 1, 2:
+            lab.set(who, "service-address", SERVICE_IP)
+        assert f"{lab.endpoint(3)} has none" in lab.shows("service_address_differs")["service_address_differs"]
+        lab.set(3, "service-address", SERVICE_IP)
+        assert f"{mac} answers for {SERVICE_IP}" in lab.shows("service_address_conflict")["service_address_conflict"]
+        shown = subprocess.run([f"{MONITORING}/pollis-status", lab.endpoint(1)], capture_output=True, text=True, timeout=120, check=False)
+        assert f"Service address {SERVICE_IP}: not held (conflict)" in shown.stdout
+        for who in lab.everybody():
+            lab.set(who, "service-address", free)
+        lab.shows()
+        lab.set(2, "service-address", SERVICE_IP)
+        assert f"{lab.endpoint(2)} has {SERVICE_IP}" in lab.shows("service_address_differs")["service_address_differs"]
+        lab.set(2, "service-address", free)
         lab.shows()
 
 

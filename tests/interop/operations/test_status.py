@@ -11,6 +11,7 @@ import pytest
 from lab import ROOT, Cluster, Connection, Refusal, fields, keeper, wait_until
 from lab.localhost import Localhost
 from lab.network import Bridge6
+from lab.service_address import SERVICE_IP, ServiceSet
 from lab.tls import Certificates
 
 TOOL = f"{ROOT}/app/tools/monitoring/pollis-status"
@@ -257,3 +258,18 @@ def test_a_shard_with_sync_replication_over_ipv6():
         lab.kill(2)
         await_report(2, "node_down no_replica shard_stopped shard_needs_zone", "--timeout", "1", seed)
         assert "waits for: " in shown("--timeout", "3", seed)
+
+
+def test_the_holder_of_a_service_address_is_shown():
+    with ServiceSet(password=None) as lab:
+        def names_the_holder():
+            holder = lab.endpoint(lab.await_holder())
+            shard, = json.loads(status("--json", SERVICE_IP)[1]).get("shards", [{}])
+            service = shard.get("service_address") or {}
+            return ((service.get("addresses"), service.get("holder")) == ([SERVICE_IP], holder)
+                    and f"Service address {SERVICE_IP}: held by {holder}, " in shown(lab.endpoint(3)))
+
+        wait_until(names_the_holder, "pollis-status names the holder", 60)
+        with pytest.raises(Refusal, match="outside the node's subnet"):
+            lab.ask(1, "CONFIG", "SET", "service-address", "198.51.100.10")
+        assert lab.ask(1, "CONFIG", "GET", "service-address") == [b"service-address", SERVICE_IP.encode()]
