@@ -17,6 +17,7 @@ fuzz_targets = [ # name, dependency by name of variable, changes of each seed in
   ['packet', 'proto_dep', '500'],
   ['bus', 'proto_dep', '100'],
   ['cluster', 'cluster_dep', '20'],
+  ['service', 'tcp_dep', '100'],
   ['gate', 'node_cluster_dep', '20'],
   ['sentinel', 'sentinel_session_dep', '500'],
   ['options', 'proto_dep', '500'],
@@ -57,6 +58,10 @@ foreach target : fuzz_targets
   endif
   if name == 'gate'
     deps += declare_dependency(dependencies: [jemalloc, cluster_dep], link_args: '-Wl,--wrap=log_warning')
+  endif
+  if name == 'service'
+    sources += files('../../app/db/store/allocator.c', '../../app/node/service_address/clients.c',
+      '../../app/node/service_address/rounds.c')
   endif
   if get_option('fuzz')
     executable('fuzz_' + name, sources,
