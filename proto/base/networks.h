@@ -46,7 +46,7 @@ struct service_address {
 	struct address of[ADDRESS_FAMILIES]; /* ADDRESS_NONE: that family has none */
 };
 
-constexpr size_t SERVICE_ADDRESS_TEXT_MAX = ADDRESS_FAMILIES * ADDRESS_TEXT_MAX;
+constexpr size_t SERVICE_ADDRESS_TEXT_MAX = (size_t)ADDRESS_FAMILIES * ADDRESS_TEXT_MAX;
 
 static inline bool
 service_address_exists(const struct service_address *service)
