@@ -15,6 +15,8 @@ last_address_begin(struct last_address *l, uint64_t now_us)
 {
 	if (l->mode == SERVICE_SERVES || l->mode == SERVICE_YIELDS)
 		l->holder.state = HOLDER_HOLDING;
+	else if (l->mode == SERVICE_REFUSES)
+		l->holder.state = HOLDER_REFUSING;
 	obey(l, holder_run(&l->holder, &(struct holder_facts){.now_us = now_us}));
 }
 
