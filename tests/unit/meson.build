@@ -9,7 +9,7 @@ checked_keyspace = static_library('checked_keyspace',
 checked_cmd_dep = declare_dependency(link_whole: checked_keyspace, dependencies: cmd_dep)
 folders = ['proto/aof', 'proto/base', 'proto/bus', 'proto/inet', 'proto/rdb', 'proto/resp', 'cluster', 'app/db/store', 'app/db/script', 'app/db/cmd', 'app/db/exec', 'app/db/config', 'app/data/migration', 'interop']
 if dpdk.found()
-  folders += ['app/sys', 'app/net/port', 'app/sys/threads/ipc', 'app/net/tcp', 'app/net/tls', 'app/net/kernel', 'app/node/cluster', 'app/net/resp', 'app/data/stream', 'app/data/persist', 'app/data/repl', 'app/node/requests', 'app/node/sentinel', 'app/node/wire', 'app/node/loop', 'app/bench']
+  folders += ['app/sys', 'app/net/port', 'app/sys/threads/ipc', 'app/net/tcp', 'app/net/tls', 'app/net/kernel', 'app/node/cluster', 'app/net/resp', 'app/data/stream', 'app/data/persist', 'app/data/repl', 'app/node/requests', 'app/node/sentinel', 'app/node/wire', 'app/node/service_address', 'app/node/keeper', 'app/node/loop', 'app/bench']
 endif
 foreach folder : folders
   subdir(folder)

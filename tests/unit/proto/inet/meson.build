@@ -1,4 +1,4 @@
-inet_tests = ['arp', 'checksum', 'icmp', 'options', 'packet', 'routes', 'toeplitz']
+inet_tests = ['arp', 'checksum', 'icmp', 'options', 'packet', 'routes', 'service_frames', 'toeplitz']
 
 # The machines of one connection.
 inet_tests += ['scoreboard', 'cc', 'cookie', 'isn', 'ranges', 'rtt', 'tcp', 'tcp_recover', 'tcp_recovery', 'tcp_state', 'tcp_time_wait', 'tcp_timer']
