@@ -22,10 +22,10 @@ first write at its successor's own address. A library's gap ends when its slowes
 A client hangs if it does not work 8 s after the server does. The parts are:
 
   gaps         as above. A library's median may exceed the server's by its limit
-  valkey       kill and freeze. Each fault has a new deployment, since clients hang
   aim          freeze with a shard timeout of 50 ms, for the busy clients alone
   connections  valkey-benchmark with a new connection for each GET, at the service address and at
                the holder's own address in turns
+  valkey       kill and freeze. Each fault has a new deployment, since clients hang
 """
 from __future__ import annotations
 
@@ -54,7 +54,7 @@ from lab.sentinel_clients import KINDS, Settings, Writer, program
 from lab.sentinels import STOCK, StockSentinels, WithSentinels
 from lab.service_address import FAULTS, ServiceSet
 
-PARTS = ("gaps", "valkey", "aim", "connections")
+PARTS = ("gaps", "aim", "connections", "valkey")
 VALKEY_FAULTS = ("kill", "freeze")
 TIMEOUT_MS, AIM_TIMEOUT_MS = 100, 50
 AIM_MS, AIM_RATE = 100, 0.8
@@ -165,9 +165,10 @@ class Prober(failover_probe.Punctual):
 def started(commands: Commands, settings: Settings, kinds: Sequence[str] = KINDS) -> Iterator[Clients]:
     with Processes() as programs:
         clients = {}
-        for (name, argv), kind in itertools.product(commands.items(), kinds):
-            own = settings._replace(kind=kind, url=settings.url if LIBRARIES[name].by_url else "")
-            client = clients[name, kind] = Writer(programs, f"{name}-{kind}", argv, own)
+        for name, argv in commands.items():
+            url = settings.url if LIBRARIES[name].by_url else ""
+            for kind in kinds:
+                client = clients[name, kind] = Writer(programs, f"{name}-{kind}", argv, settings._replace(kind=kind, url=url))
             wait_until(client.version, client.describe, START_S)  # all starts at once would cause a failover
         yield clients
 
@@ -301,12 +302,12 @@ def main() -> int:
             print(f"\nGaps in ms, in {options.rounds} faults: the median and the worst of the slowest client, and each client's median")
             print_tables("Pollis", rounds)
             misses = missed_limits(rounds)
-        if "valkey" in options.parts:
-            print_tables("Valkey", by_sentinels(commands, [fault for fault in options.faults if fault in VALKEY_FAULTS], options.rounds))
         if "aim" in options.parts:
             lost += measure_aim(commands, options.rounds)
         if "connections" in options.parts:
             measure_connections(options.rounds)
+        if "valkey" in options.parts:
+            print_tables("Valkey", by_sentinels(commands, [fault for fault in options.faults if fault in VALKEY_FAULTS], options.rounds))
     if lost:
         misses.append(f"{lost} acknowledged writes were lost")
     return 0 if say_verdict(not misses, "; ".join(misses) or "Pollis has lost no write, and no gap exceeds its limit") else 1
