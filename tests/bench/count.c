@@ -5,7 +5,8 @@
  *
  * EAL needs three ports, all --vdev net_nullN,no-rx=1: for the node, the generator and the replica.
  * They stand for devices that compute checksums. OPTIONS are those of pollis-bench. From the first
- * "replicated" on the node has a replica, which discards the stream.
+ * "replicated" on the node has a replica, which discards the stream. If --server is not the node's
+ * own address, the node serves it as its service address from then on.
  *
  * Only the data lcore's turns in the measured phase are counted, and each run dumps one profile.
  */
@@ -25,8 +26,10 @@
 #include "app/db/cmd/commands.h"
 #include "app/net/port/profile.h"
 #include "app/net/tcp/chunk.h"
+#include "app/net/tcp/stack_internal.h"
 #include "app/net/tls/memory.h"
 #include "app/node/loop/node.h"
+#include "app/node/service_address/service.h"
 #include "app/sys/process/secret.h"
 #include "app/sys/start/config_load.h"
 
@@ -235,7 +238,7 @@ attach_replica(struct bench *b, const struct bench_options *generator)
 	b->replica_options.ip--;
 	b->replica_options.tls = false;
 	open_client(b, &b->replica, REPLICA, &b->replica_options);
-	b->link = stack_connect(b->replica.stacks[0], address_from_ipv4(generator->server),
+	b->link = stack_connect(b->replica.stacks[0], networks_main(&b->config.networks),
 				(uint16_t)b->config.port, NULL, virtual_us);
 	need(b->link != NULL, "the replica cannot connect");
 	settle(b);
@@ -248,6 +251,32 @@ attach_replica(struct bench *b, const struct bench_options *generator)
 	}
 }
 
+/* This stands for the control lcore of a holder. Its ARP request gives the generator the MAC. */
+static void
+serve_address(struct bench *b, const struct bench_options *generator)
+{
+	struct local_node *node = &b->node;
+	struct stack *stack = node->data[0]->stack;
+	if (node->address_service == NULL)
+		node->address_service = address_service_create(&(struct address_service_options){
+			.allocator = &node->listeners.bus_allocator,
+			.control_idle = &node->control_idle,
+			.data_lcores = 1,
+			.places = stack_conn_max(stack)});
+	need(node->address_service != NULL, "no memory for the service address");
+	stack->config.service = address_service_shared(node->address_service);
+	stack->config.service->mode = SERVICE_SERVES;
+	service_set_address(stack->config.service,
+			    &(struct service_address){{address_from_ipv4(generator->server)}});
+	struct arp_packet arp = {
+		.operation = ARP_REQUEST, .sender = generator->server, .target = generator->ip};
+	uint8_t frame[ARP_FRAME_SIZE];
+	memcpy(arp.sender_mac, b->ports[NODE].mac, MAC_SIZE);
+	arp_encode_frame(frame, b->ports[GENERATOR].mac, &arp);
+	stack_control_send(stack, frame, sizeof(frame));
+	settle(b);
+}
+
 static void
 run_load(struct bench *b, const struct bench_options *options)
 {
@@ -255,6 +284,8 @@ run_load(struct bench *b, const struct bench_options *options)
 	uint64_t offset = stream_end(stream);
 	b->link_bytes = 0;
 	open_client(b, &b->generator, GENERATOR, options);
+	if (options->server != address_to_ipv4(networks_main(&b->config.networks)))
+		serve_address(b, options);
 	struct load *load = b->generator.load;
 	CALLGRIND_START_INSTRUMENTATION;
 	bench_lcore_main(&b->generator);

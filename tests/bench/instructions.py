@@ -3,7 +3,7 @@
 A count covers the data lcore from the received frame to the sent one, without a driver. The node
 runs in virtual time (tests/bench/count.c), so a busy machine gives the same counts. They depend on
 the compiler, but not on the processor: build/count is for x86-64-v3. The load has 64 connections,
-keys of 16 bytes and values of 64.
+keys of 16 bytes and values of 64. With --load '--server 10.77.0.100', it uses a service address.
 
 Exit status 2: a count exceeds the one in tests/bench/results/instructions.txt by more than 2 %.
 If that is intended, run --write, and give the reason in the commit.
