@@ -180,7 +180,9 @@ bus_link
 choice_link(const struct choice *choice, const struct cluster *c, unsigned place)
 {
 	const struct node *n = node_of(&choice->members[place], c);
-	return n != nullptr && n->kind != PEER_STOCK && !n->pong_pending ? n->in : 0;
+	if (n == nullptr || n->kind == PEER_STOCK)
+		return 0;
+	return !n->pong_pending || n->in == choice->members[place].link ? n->in : 0;
 }
 
 bool

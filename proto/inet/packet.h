@@ -65,9 +65,14 @@ struct packet {
 	struct ether_address source_mac;
 	bool link_broadcast; /* sent to a group MAC address */
 	bool router_alert;   /* IPv6 only: it has that hop-by-hop option */
-	struct address source;
-	uint16_t source_port, destination_port;
-	uint32_t at_service;     /* as in struct flow */
+	union {
+		struct {
+			struct address source;
+			uint16_t source_port, destination_port;
+			uint32_t at_service;
+		};
+		struct flow flow; /* PACKET_TCP: the same fields, to be copied as one */
+	};
 	uint16_t l4_offset;      /* from the frame's first byte */
 	uint16_t payload_offset; /* TCP payload, ICMP message, or fragment data */
 	uint16_t payload_len;
@@ -84,14 +89,6 @@ struct packet {
 		} problem;                /* PACKET_DROP_IPV6_PROBLEM */
 	};
 };
-
-/* Returns the flow of a TCP segment. */
-static inline struct flow
-packet_flow_of(const struct packet *packet)
-{
-	return (struct flow){packet->source, packet->source_port, packet->destination_port,
-			     packet->at_service};
-}
 
 /* frame: len bytes in one piece. At least the headers must be in one piece; payload may continue
  * elsewhere only if l4 is vouched for: total is the frame's whole length. *out has offsets, not

@@ -101,7 +101,7 @@ final_resets_of(const struct final_resets *final, const struct final_resets_tabl
 static bool
 refuse(const struct final_resets *final, const struct packet *packet, struct final_frame *out)
 {
-	const struct flow flow = packet_flow_of(packet);
+	const struct flow flow = packet->flow;
 	struct tcp_segment reset;
 	if (final->takes != NULL && final->takes(final->owner, packet))
 		return false;

@@ -26,8 +26,7 @@ flow_hash(const struct stack *stack, const struct flow *key)
 {
 	const uint64_t *secret = stack->config.secret;
 	uint64_t network = load_le64(key->remote.bytes), host = load_le64(key->remote.bytes + 8);
-	uint64_t ports = (uint64_t)key->at_service << 32 | (uint64_t)key->local_port << 16 |
-			 key->remote_port;
+	uint64_t ports = load_le64((const uint8_t *)key + offsetof(struct flow, remote_port));
 	unsigned __int128 product =
 		(unsigned __int128)(host ^ secret[0]) *
 		(((ports * 0x9e3779b97f4a7c15ull) ^ secret[1]) + network * secret[0]);

@@ -144,7 +144,7 @@ open_from_cookie(struct stack *stack, const struct tcp_segment *s, const struct 
 static __rte_cold bool
 switch_to_cookie(struct conn *conn, const struct packet *packet)
 {
-	const struct flow key = packet_flow_of(packet);
+	const struct flow key = packet->flow;
 	struct tcp_segment syn;
 	if ((conn->flags & CONN_PASSIVE) == 0 || packet->segment.seq != conn->tcp.rcv_nxt ||
 	    !returns_cookie(conn->stack, &packet->segment, &key, &syn))
@@ -484,7 +484,7 @@ prepare_control(struct stack *stack, const struct rte_mbuf *m, struct packet *pa
 	if (s->flags & TCP_RST)
 		stack_keep_notice(stack, m, packet);
 	else
-		neighbour_limit_mss(stack, packet_flow_of(packet), &s->options.mss);
+		neighbour_limit_mss(stack, packet->flow, &s->options.mss);
 }
 
 /* Handles everything but TCP at once; TCP segments are collected. Returns whether a run may
@@ -546,7 +546,7 @@ static void
 burst_hash(const struct stack *stack, struct burst *b)
 {
 	for (size_t i = 0, count = b->count; i < count; i++) {
-		b->keys[i] = packet_flow_of(&b->packets[i]);
+		b->keys[i] = b->packets[i].flow;
 		b->hashes[i] = flow_hash(stack, &b->keys[i]);
 		rte_prefetch0(&stack->recent[b->hashes[i] & stack->recent_mask]);
 	}

@@ -76,7 +76,8 @@ write_ipv4(const struct packet_host *host, struct rte_mbuf *m, struct peer peer,
 {
 	const struct packet_flow flow = {.source_mac = host->mac,
 					 .destination_mac = *peer.mac,
-					 .source = peer.at_service ? host->service : host->address,
+					 .source = unlikely(peer.at_service) ? host->service
+									     : host->address,
 					 .destination = address_to_ipv4(*peer.address),
 					 .source_port = peer.local_port,
 					 .destination_port = peer.remote_port,

@@ -10,7 +10,7 @@
 
 #define MANUAL_FAILOVER_TIMEOUT_MS 5000 /* as in Redis */
 static_assert(REPL_FACTS_RECEIPTS_MS < MANUAL_FAILOVER_TIMEOUT_MS, "an election follows");
-#define BLACKLIST_TTL_S            60
+#define BLACKLIST_TTL_S 60
 
 static enum endpoint_type
 endpoint_type(enum preferred_endpoint preferred)

@@ -5,7 +5,7 @@
  *
  * A place in a report is index * lcores + lcore. Reports use the bus, and not the replication
  * stream, which files and stock replicas get too. A client that connects in a lost host's last
- * millisecond is in no copy.
+ * milliseconds is in no copy.
  */
 #pragma once
 #include <stdint.h>

@@ -20,7 +20,12 @@
 #include "proto/base/elapsed.h"
 #include "proto/base/shared_words.h"
 
-constexpr uint64_t REPORT_US = 1000; /* the least time between two reports to a member */
+/* The pause between two reports to a member doubles while clients keep coming. Each report costs
+ * three lcores a turn. */
+constexpr uint64_t REPORT_US_MIN = 1000;
+constexpr uint64_t REPORT_US_MAX = 8000;
+/* A primary's rounds are over by then, so a successor need not repeat them. */
+constexpr uint64_t PREDECESSOR_US = 10'000'000;
 /* That is 32,000 clients a second. Faster tickles would overflow the queues of their answers. */
 constexpr unsigned TICKLE_BURST = 16;
 constexpr uint64_t TICKLE_US = 500;
@@ -46,7 +51,8 @@ struct address_service {
 	/* These two have the places of choice.members. */
 	struct client_feed feeds[CHOICE_MEMBERS_MAX];
 	struct client_copy copies[CHOICE_MEMBERS_MAX];
-	uint64_t report_at_us;
+	uint64_t table_began_us; /* when a member last sent its first report */
+	uint64_t report_at_us, report_pause_us;
 	bool reports_wait; /* another look at the tables or the feeds is due then */
 	struct rounds rounds;
 	struct syn_cursor syns[MAIL_LCORES_MAX];
@@ -240,18 +246,21 @@ address_service_on_message(void *service, const struct cluster *c, uint32_t send
 {
 	struct address_service *s = service;
 	struct service_status status;
+	uint64_t now_us = clock_now_us(s->of.clock);
 	enum service_form form = service_decode(payload, &status, &s->report);
 	unsigned place = choice_place_of(&s->choice, c, sender);
 	if (place == CHOICE_MEMBERS_MAX || form == SERVICE_MALFORMED)
 		return;
 	if (form == SERVICE_STATUS) {
-		choice_on_status(&s->choice, place, &status, clock_now_us(s->of.clock) / 1000);
+		choice_on_status(&s->choice, place, &status, now_us / 1000);
 		follow_choice(s);
 		return;
 	}
 	client_copy_apply(&s->copies[place], &s->report, s->of.allocator);
-	/* Our primary has told the clients of its predecessors. */
-	for (unsigned i = 0; sender == c->nodes[0].primary && i < CHOICE_MEMBERS_MAX; i++)
+	s->table_began_us = s->report.is_first ? now_us : s->table_began_us;
+	if (sender != c->nodes[0].primary || now_us < s->table_began_us + PREDECESSOR_US)
+		return;
+	for (unsigned i = 0; i < CHOICE_MEMBERS_MAX; i++)
 		if (i != place)
 			client_copy_free(&s->copies[i], s->of.allocator);
 }
@@ -294,16 +303,20 @@ send_reports(struct address_service *s, const struct cluster *c)
 		atomic_store(&s->shared.has_news, false);
 		changed = client_feeds_collect(s->feeds, countof(s->feeds), &s->tables);
 	}
-	s->reports_wait = changed;
+	bool lags = false;
 	for (struct client_feed *feed = s->feeds; feed < s->feeds + countof(s->feeds); feed++) {
-		s->reports_wait |= feed->lags;
 		if (feed->lags && c->facts->link_has_delivered(c->facts->link_owner, feed->link) &&
 		    client_feed_next(feed, &s->tables, &s->report))
 			cluster_node_send_service(s->cluster, feed->link,
 						  service_encode_report(&s->report, s->payload));
+		lags |= feed->lags;
 	}
+	bool backs_off = s->reports_wait && !lags;
+	s->report_pause_us =
+		backs_off ? sooner(2 * s->report_pause_us, REPORT_US_MAX) : REPORT_US_MIN;
+	s->reports_wait = changed || lags;
 	if (s->reports_wait)
-		s->report_at_us = s->now_us + REPORT_US;
+		s->report_at_us = s->now_us + s->report_pause_us;
 }
 
 /* ---- turns ---- */
