@@ -123,6 +123,16 @@ choice_differing(const struct choice *choice, const struct cluster *c, uint64_t 
 	return find_differing(choice, c, false, now_ms);
 }
 
+static bool
+is_agreed(const struct choice *choice, const struct cluster *c, uint64_t now_ms)
+{
+	bool hears_one = false;
+	for (unsigned i = 0; i < CHOICE_MEMBERS_MAX; i++)
+		hears_one |= is_heard(&choice->members[i], now_ms);
+	bool is_used = service_address_exists(&choice->own.choice.address);
+	return (hears_one || is_used) && find_differing(choice, c, is_used, now_ms) == nullptr;
+}
+
 static void
 decide(struct choice *choice, const struct service_address *address, bool is_probed)
 {
@@ -167,8 +177,7 @@ choice_run(struct choice *choice, const struct cluster *c, const struct service_
 	choice->own.wish = *wish;
 	if (!may_speak)
 		return;
-	if (!service_address_equal(&wish->address, &used->address) &&
-	    find_differing(choice, c, service_address_exists(&used->address), now_ms) == nullptr)
+	if (!service_address_equal(&wish->address, &used->address) && is_agreed(choice, c, now_ms))
 		decide(choice, &wish->address, false);
 	else if (is_number_shared(choice))
 		decide(choice, &used->address, used->is_probed);

@@ -8,7 +8,8 @@
  * - Rule "All must agree". The use of an address changes or ends when all members have just named
  *   the same wish.
  * - Rule "The absent do not delay a start". Nothing is stored, so a shard whose members have all
- *   restarted begins anew. It then needs its address even if one member stays down.
+ *   restarted begins anew. It then needs its address even if one member stays down. But a
+ *   founder, which knows of no member yet, waits for one.
  *
  * A node without a wish that knows of no choice sends nothing, and so counts as differing.
  */

@@ -81,6 +81,10 @@ holder_run(struct holder *h, const struct holder_facts *facts)
 		return hold(h, facts);
 	if (facts->is_primary && facts->may_speak)
 		return facts->is_probed ? take(h, facts) : probe(h, facts);
+	if (tests_address(h) && facts->is_primary && facts->is_echoed) {
+		h->due_us = greater(h->due_us, facts->now_us + FIRST_PAUSE_US);
+		return 0;
+	}
 	/* A node without its lease may be cut off, and would hear no answer to its probes. */
 	h->probes = 0;
 	if (h->state == HOLDER_PROBING || (h->state == HOLDER_CONFLICT && !facts->is_primary))
@@ -107,7 +111,8 @@ static bool
 answers(const struct holder *h, const struct holder_facts *facts)
 {
 	return h->state == HOLDER_HOLDING &&
-	       (facts->may_speak || elapsed(h->mute_since_us, facts->now_us) >= HOLDER_STRANDED_US);
+	       (facts->may_speak || facts->is_echoed ||
+		elapsed(h->mute_since_us, facts->now_us) >= HOLDER_STRANDED_US);
 }
 
 unsigned

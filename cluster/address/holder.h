@@ -63,6 +63,9 @@ struct holder_facts {
 	uint64_t now_us; /* read after the last frame has arrived */
 	bool is_primary;
 	bool may_speak; /* rule "Speak under the lease" */
+	/* A slow command or a handover has stopped the lease, but a replica still echoes our beats.
+	 * Only a forced election can have replaced us, so we go on answering questions. */
+	bool is_echoed;
 	bool is_probed; /* as in struct service_choice */
 	struct ether_address mac;
 };

@@ -4,7 +4,7 @@
 #include "proto/base/assert.h"
 #include "proto/inet/ipv6.h"
 
-enum { FORM_STATUS = 1, FORM_REPORT, FORM_FIRST_REPORT };
+enum { FORM_STATUS = 1, FORM_REPORT, FORM_FIRST_REPORT, FORM_ASKING_REPORT };
 enum { WISH_AT = 1, PORT_AT = 33, TLS_PORT_AT = 35, USED_AT = 37, NUMBER_AT = 69, PROBED_AT = 77 };
 enum { CLIENT_AT = 4, CLIENT_PORT_AT = 20, LOCAL_PORT_AT = 22, MAC_AT = 24 };
 
@@ -58,7 +58,8 @@ decode_report(struct span payload, struct service_report *out)
 {
 	if (payload.len > SERVICE_PAYLOAD_MAX || payload.len % SERVICE_CHANGE_LEN != 1)
 		return false;
-	out->is_first = payload.at[0] == FORM_FIRST_REPORT;
+	out->is_first = payload.at[0] != FORM_REPORT;
+	out->lacks_clients = payload.at[0] == FORM_ASKING_REPORT;
 	out->count = (uint32_t)(payload.len / SERVICE_CHANGE_LEN);
 	for (uint32_t i = 0; i < out->count; i++)
 		if (!decode_change(payload.at + 1 + i * SERVICE_CHANGE_LEN, &out->changes[i]))
@@ -72,7 +73,7 @@ service_decode(struct span payload, struct service_status *status, struct servic
 	uint8_t form = payload.len > 0 ? payload.at[0] : 0;
 	if (form == FORM_STATUS && decode_status(payload, status))
 		return SERVICE_STATUS;
-	if ((form == FORM_REPORT || form == FORM_FIRST_REPORT) && decode_report(payload, report))
+	if (form >= FORM_REPORT && form <= FORM_ASKING_REPORT && decode_report(payload, report))
 		return SERVICE_REPORT;
 	return SERVICE_MALFORMED;
 }
@@ -102,7 +103,9 @@ struct span
 service_encode_report(const struct service_report *report, uint8_t at[SERVICE_PAYLOAD_MAX])
 {
 	ASSERT(report->count <= SERVICE_CHANGES_MAX);
-	at[0] = report->is_first ? FORM_FIRST_REPORT : FORM_REPORT;
+	at[0] = !report->is_first       ? FORM_REPORT
+		: report->lacks_clients ? FORM_ASKING_REPORT
+					: FORM_FIRST_REPORT;
 	for (uint32_t i = 0; i < report->count; i++) {
 		const struct service_client *client = &report->changes[i].client;
 		uint8_t *to = at + 1 + i * SERVICE_CHANGE_LEN;

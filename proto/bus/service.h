@@ -3,8 +3,8 @@
  *
  *     status   1, wished addresses (2 x 16), port, tls-port, used addresses (2 x 16), number (8),
  *              is_probed
- *     report   2, or 3 if it begins a table; then for each change: place (4), the client's address
- *              (16), its port, our port, MAC (6)
+ *     report   2; 3 with is_first; 4 with lacks_clients too. Then for each change: place (4), the
+ *              client's address (16), its port, our port, MAC (6)
  *
  * The frame has a light header. Earlier releases drop such a MODULE frame without a trace.
  */
@@ -45,6 +45,9 @@ struct service_change { /* the holder's table has this client at that place now 
 
 struct service_report {
 	bool is_first; /* all earlier reports of its sender are void */
+	/* With is_first: the sender has taken the address without a copy of its predecessor's
+	 * table, so the receiver is to tickle the clients that it knows. */
+	bool lacks_clients;
 	uint32_t count;
 	struct service_change changes[SERVICE_CHANGES_MAX];
 };

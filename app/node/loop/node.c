@@ -593,13 +593,15 @@ create_address_service(struct local_node *node)
 }
 
 /* The facts have the time of the turn's start, and the node may have been frozen since. */
-static bool
-may_announce(void *local_node, const struct cluster *c, uint64_t now_us)
+static enum standing
+standing_in_set(void *local_node, const struct cluster *c, uint64_t now_us)
 {
 	const struct local_node *node = local_node;
 	bool has_lease = now_us < atomic_load(&node->repl->fences.lease_until_us);
 	bool is_fresh = now_us / 1000 <= c->facts->now_ms + CLUSTER_NODE_REST_US / 1000;
-	return (has_lease || is_fresh) && sentinel_view_names_itself(c, has_lease);
+	if (!sentinel_view_names_itself(c, has_lease))
+		return STANDING_NONE;
+	return has_lease ? STANDING_LEASED : is_fresh ? STANDING_ECHOED : STANDING_NONE;
 }
 
 static int
@@ -641,7 +643,7 @@ create_cluster(struct local_node *node, char error[NODE_ERROR_MAX])
 	node->control_calls.cluster = node->cluster;
 	if (node->address_service != NULL)
 		address_service_attach(node->address_service, node->control_stack, node->cluster,
-				       may_announce, node);
+				       standing_in_set, node);
 	node->group.slots = cluster_node_slots(node->cluster);
 	node->group.sharded = config_is_sharded(node->config);
 	node->group.reply_cache = cluster_node_reply_cache(node->cluster);

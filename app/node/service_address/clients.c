@@ -153,6 +153,7 @@ client_feed_next(struct client_feed *feed, const struct client_tables *tables,
 {
 	uint32_t words = used_words(tables);
 	report->is_first = feed->is_new;
+	report->lacks_clients = false;
 	report->count = 0;
 	for (uint32_t i = 0; i < words && report->count < SERVICE_CHANGES_MAX; i++) {
 		add_word(feed, tables, feed->next, report);

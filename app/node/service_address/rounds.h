@@ -1,4 +1,4 @@
-/* app/node/service_address/rounds.h - when a new holder tickles each client of its predecessor.
+/* app/node/service_address/rounds.h - when the clients of a former holder are tickled.
  *
  * Linux answers one tickle of a socket in 500 ms, and frames get lost. So each client gets four,
  * after 0, 0.6, 1.8 and 4.2 s. Only a change of the holder begins them.

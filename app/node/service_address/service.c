@@ -39,7 +39,7 @@ struct address_service {
 	struct address_service_options of;
 	struct stack *stack;
 	struct cluster_node *cluster;
-	bool (*may_speak)(void *owner, const struct cluster *c, uint64_t now_us);
+	enum standing (*standing)(void *owner, const struct cluster *c, uint64_t now_us);
 	void *owner;
 	uint64_t now_us;
 	struct choice choice;
@@ -51,7 +51,10 @@ struct address_service {
 	/* These two have the places of choice.members. */
 	struct client_feed feeds[CHOICE_MEMBERS_MAX];
 	struct client_copy copies[CHOICE_MEMBERS_MAX];
-	uint64_t table_began_us; /* when a member last sent its first report */
+	uint64_t
+		table_began_us; /* when a member last sent its first report; 0: not since we held */
+	uint32_t unasked;       /* a bit for each member that has yet to hear of lacks_clients */
+	uint64_t others_tickle_until_us;
 	uint64_t report_at_us, report_pause_us;
 	bool reports_wait; /* another look at the tables or the feeds is due then */
 	struct rounds rounds;
@@ -189,6 +192,9 @@ obey(struct address_service *s, unsigned actions, const struct service_heard *he
 		s->syns[i].end = atomic_load(&s->shared.tables[i].syns.count);
 	if (actions & HOLDER_TICKLE_CLIENTS) {
 		rounds_begin(&s->rounds, s->copies, countof(s->copies), s->now_us, s->of.allocator);
+		s->unasked = s->table_began_us == 0 ? UINT32_MAX : 0;
+		s->others_tickle_until_us = s->unasked != 0 ? s->now_us + PREDECESSOR_US : 0;
+		s->table_began_us = 0;
 		s->figures.takeovers++;
 	}
 	if (actions & HOLDER_NOTE_PROBED)
@@ -221,11 +227,13 @@ follow_choice(struct address_service *s)
 }
 
 static void
-run_holder(struct address_service *s, const struct cluster *c, bool may_speak)
+run_holder(struct address_service *s, const struct cluster *c, enum standing standing)
 {
+	bool is_used = service_address_exists(&s->address);
 	struct holder_facts facts = {.now_us = s->now_us,
 				     .is_primary = node_is_primary(&c->nodes[0]),
-				     .may_speak = may_speak && service_address_exists(&s->address),
+				     .may_speak = is_used && standing == STANDING_LEASED,
+				     .is_echoed = standing == STANDING_ECHOED,
 				     .is_probed = s->choice.own.choice.is_probed};
 	memcpy(s->host.mac.bytes, s->of.wire->port->mac, MAC_SIZE);
 	facts.mac = s->host.mac;
@@ -233,7 +241,7 @@ run_holder(struct address_service *s, const struct cluster *c, bool may_speak)
 	for (uint32_t i = 0; i < s->shared.heard_count; i++)
 		obey(s, holder_hear(&s->holder, &facts, &s->shared.heard[i]), &s->shared.heard[i]);
 	s->shared.heard_count = 0;
-	bool tickles = s->rounds.count > 0;
+	bool tickles = s->rounds.count > 0 || s->now_us < s->others_tickle_until_us;
 	if (s->shared.resets_are_free != tickles)
 		atomic_store(&s->shared.resets_are_free, tickles);
 }
@@ -256,6 +264,8 @@ address_service_on_message(void *service, const struct cluster *c, uint32_t send
 		follow_choice(s);
 		return;
 	}
+	if (s->report.lacks_clients)
+		rounds_begin(&s->rounds, s->copies, countof(s->copies), now_us, s->of.allocator);
 	client_copy_apply(&s->copies[place], &s->report, s->of.allocator);
 	s->table_began_us = s->report.is_first ? now_us : s->table_began_us;
 	if (sender != c->nodes[0].primary || now_us < s->table_began_us + PREDECESSOR_US)
@@ -292,6 +302,18 @@ follow_links(struct address_service *s, const struct cluster *c)
 	}
 }
 
+static void
+send_report(struct address_service *s, unsigned place)
+{
+	struct client_feed *feed = &s->feeds[place];
+	if (!client_feed_next(feed, &s->tables, &s->report))
+		return;
+	s->report.lacks_clients = s->report.is_first && (s->unasked >> place & 1) != 0;
+	s->unasked &= ~(1u << place);
+	cluster_node_send_service(s->cluster, feed->link,
+				  service_encode_report(&s->report, s->payload));
+}
+
 /* has_news stays set while clients come, so that the data lcores wake nobody. */
 static void
 send_reports(struct address_service *s, const struct cluster *c)
@@ -305,10 +327,8 @@ send_reports(struct address_service *s, const struct cluster *c)
 	}
 	bool lags = false;
 	for (struct client_feed *feed = s->feeds; feed < s->feeds + countof(s->feeds); feed++) {
-		if (feed->lags && c->facts->link_has_delivered(c->facts->link_owner, feed->link) &&
-		    client_feed_next(feed, &s->tables, &s->report))
-			cluster_node_send_service(s->cluster, feed->link,
-						  service_encode_report(&s->report, s->payload));
+		if (feed->lags && c->facts->link_has_delivered(c->facts->link_owner, feed->link))
+			send_report(s, (unsigned)(feed - s->feeds));
 		lags |= feed->lags;
 	}
 	bool backs_off = s->reports_wait && !lags;
@@ -362,10 +382,10 @@ turn(void *service, const struct cluster *c, uint64_t)
 	struct address_service *s = service;
 	const struct service_wish wish = wish_of(s->of.config);
 	s->now_us = clock_now_us(s->of.clock);
-	bool may_speak = s->may_speak(s->owner, c, s->now_us);
-	choice_run(&s->choice, c, &wish, may_speak, s->now_us / 1000);
+	enum standing standing = s->standing(s->owner, c, s->now_us);
+	choice_run(&s->choice, c, &wish, standing == STANDING_LEASED, s->now_us / 1000);
 	follow_choice(s);
-	run_holder(s, c, may_speak);
+	run_holder(s, c, standing);
 	send_tickles(s);
 	if (c->facts->data_alive) {
 		tell_status(s, c);
@@ -465,12 +485,13 @@ address_service_shared(struct address_service *s)
 void
 address_service_attach(struct address_service *s, struct stack *control_stack,
 		       struct cluster_node *cluster,
-		       bool (*may_speak)(void *owner, const struct cluster *c, uint64_t now_us),
+		       enum standing (*standing)(void *owner, const struct cluster *c,
+						 uint64_t now_us),
 		       void *owner)
 {
 	s->stack = control_stack;
 	s->cluster = cluster;
-	s->may_speak = may_speak;
+	s->standing = standing;
 	s->owner = owner;
 }
 

@@ -48,15 +48,23 @@ struct address_service_trouble { /* for the risks */
 	struct service_address wished; /* by that member */
 };
 
+enum standing : uint8_t { /* of a node in its shard; see struct holder_facts */
+			  STANDING_NONE,
+			  STANDING_ECHOED,
+			  STANDING_LEASED,
+};
+
 /* Call it before the stacks are made. Returns nullptr without memory. */
 [[nodiscard]] struct address_service *
 address_service_create(const struct address_service_options *options);
 /* Returns what stack_config.service points to. */
 struct service_shared *address_service_shared(struct address_service *s);
-/* Call it before the first turn. may_speak() is asked with a view whose facts are current. */
-void address_service_attach(
-	struct address_service *s, struct stack *control_stack, struct cluster_node *cluster,
-	bool (*may_speak)(void *owner, const struct cluster *c, uint64_t now_us), void *owner);
+/* Call it before the first turn. standing() is asked with a view whose facts are current. */
+void address_service_attach(struct address_service *s, struct stack *control_stack,
+			    struct cluster_node *cluster,
+			    enum standing (*standing)(void *owner, const struct cluster *c,
+						      uint64_t now_us),
+			    void *owner);
 /* Call it after the stacks are destroyed. s may be nullptr. */
 void address_service_destroy(struct address_service *s);
 
