@@ -13,6 +13,9 @@
 #include "app/net/tcp/stack.h"
 #include "app/sys/threads/idle.h"
 #include "proto/base/assert.h"
+#include "proto/base/bytes.h"
+#include "proto/inet/arp.h"
+#include "proto/inet/tcp.h"
 #include "tests/sim/node/host.h"
 #include "tests/sim/node/net.h"
 #include "tests/sim/node/scheduler.h"
@@ -22,12 +25,18 @@
 #define CONN_MAX    256
 #define VALUE_SHIFT 4096u
 
+constexpr size_t TCP_PORT_AT = ETHER_SIZE + IP_SIZE + 2;
+constexpr size_t TCP_ACK_AT = ETHER_SIZE + IP_SIZE + 8;
+constexpr size_t TCP_FLAGS_AT = ETHER_SIZE + IP_SIZE + 13;
+
 static struct {
 	struct port port;
 	struct stack *stack;
 	struct idle idle;
 	int task;
 	struct caller *waiting; /* for a connection to this machine */
+	bool obeys_announcements;
+	uint8_t acceptors[UINT16_MAX + 1]; /* by our port: the host of its last SYN-ACK */
 } machine;
 
 /* ---- the machine ---- */
@@ -69,6 +78,23 @@ tell_callers(void)
 	}
 }
 
+/* An announcement that is to be obeyed becomes a reply to us. A tickle acknowledges 0. */
+static void
+look_at(uint8_t *frame)
+{
+	struct arp_packet arp;
+	if (load_be16(frame + 2 * MAC_SIZE) != ETHERTYPE_ARP) {
+		if ((frame[TCP_FLAGS_AT] & TCP_SYN) != 0 && load_be32(frame + TCP_ACK_AT) != 0)
+			machine.acceptors[load_be16(frame + TCP_PORT_AT)] = frame[2 * MAC_SIZE - 1];
+	} else if (machine.obeys_announcements &&
+		   arp_decode(frame + ETHER_SIZE, ARP_FRAME_SIZE - ETHER_SIZE, &arp) &&
+		   arp.sender == arp.target) {
+		arp.operation = ARP_REPLY;
+		arp.target = HOST_ADDRESS(machine.port.id);
+		arp_encode_frame(frame, machine.port.mac, &arp);
+	}
+}
+
 static bool
 nothing_waits(void *owner)
 {
@@ -84,8 +110,11 @@ run_machine(void *owner)
 	(void)owner;
 	for (;;) {
 		uint64_t now_us = scheduler_now_us();
-		while ((n = port_rx(&machine.port, 0, frames, BURST)) > 0)
+		while ((n = port_rx(&machine.port, 0, frames, BURST)) > 0) {
+			for (uint16_t i = 0; i < n; i++)
+				look_at(rte_pktmbuf_mtod(frames[i], uint8_t *));
 			stack_input(machine.stack, frames, n, now_us);
+		}
 		stack_tick(machine.stack, now_us);
 		tell_callers();
 		do {
@@ -123,6 +152,13 @@ callers_begin(unsigned id)
 	idle_init(&machine.idle);
 	idle_add_fd(&machine.idle, machine.port.rx_fds[0]);
 	machine.task = scheduler_start(run_machine, NULL);
+	machine.obeys_announcements = false;
+}
+
+void
+callers_obey_announcements(void)
+{
+	machine.obeys_announcements = true;
 }
 
 void
@@ -154,16 +190,16 @@ caller_call(struct caller *c, unsigned host)
 	return caller_call_within(c, host, CALLER_PATIENCE_US);
 }
 
-bool
-caller_call_within(struct caller *c, unsigned host, uint64_t patience_us)
+static bool
+call(struct caller *c, unsigned host, uint32_t address, uint64_t patience_us)
 {
 	uint64_t until_us = scheduler_now_us() + patience_us;
 	caller_hang_up(c);
 	*c = (struct caller){.task = scheduler_self(), .host = host};
-	uint32_t address = (HOST_ADDRESS(0) & ~255u) | host_last_byte(host);
 	c->conn = stack_connect(machine.stack, address_from_ipv4(address), HOST_PORT, c,
 				scheduler_now_us());
 	ASSERT(c->conn != NULL);
+	c->port = conn_head(c->conn)->local_port;
 	idle_wake(&machine.idle);
 	while (!c->connected && !c->ended && scheduler_now_us() < until_us)
 		scheduler_wait(until_us);
@@ -171,6 +207,21 @@ caller_call_within(struct caller *c, unsigned host, uint64_t patience_us)
 		return true;
 	caller_hang_up(c);
 	return false;
+}
+
+bool
+caller_call_within(struct caller *c, unsigned host, uint64_t patience_us)
+{
+	return call(c, host, (HOST_ADDRESS(0) & ~255u) | host_last_byte(host), patience_us);
+}
+
+bool
+caller_call_address(struct caller *c, uint32_t address, uint64_t patience_us)
+{
+	if (!call(c, 0, address, patience_us))
+		return false;
+	c->host = machine.acceptors[c->port];
+	return true;
 }
 
 /* Encodes "SET a 1" as an array of bulk strings. */

@@ -35,6 +35,7 @@ struct answer {
 struct caller {
 	struct conn *conn; /* NULL: none */
 	unsigned host;     /* to which the connection goes */
+	uint16_t port;     /* its own */
 	int task;
 	bool connected, ended;
 	bool closing;  /* the node has sent FIN */
@@ -45,10 +46,15 @@ struct caller {
 /* Starts the clients' machine, which is host number id on the switch. */
 void callers_begin(unsigned id);
 void callers_end(void);
+/* From now on the machine takes the MAC of an ARP announcement, as Linux does. Our own stack keeps
+ * the old one, and asks who has the address. */
+void callers_obey_announcements(void);
 
 /* Connects to a host. False: it did not accept. */
 bool caller_call(struct caller *c, unsigned host);
 bool caller_call_within(struct caller *c, unsigned host, uint64_t patience_us);
+/* Connects to whichever host ARP names for an IPv4 address. c->host is the one that accepts. */
+bool caller_call_address(struct caller *c, uint32_t address, uint64_t patience_us);
 void caller_hang_up(struct caller *c);
 /* Sends a command and waits for the reply. The words are separated by spaces, so no word may
  * contain one. */

@@ -24,6 +24,14 @@ any_data(void)
 	return (enum restart_data)scheduler_random(DATA_KIND_COUNT);
 }
 
+/* Half of the cuts in a set with an address are those of a cable, which part it from its clients
+ * too. */
+static unsigned
+maybe_clients(const struct shard *s)
+{
+	return s->setup.address && scheduler_random(2) == 0 ? BIT(CLIENT_HOST) : 0;
+}
+
 static void
 freeze(struct shard *s, unsigned member)
 {
@@ -47,6 +55,7 @@ stop_one_lcore(struct shard *s, unsigned member)
 static void
 strike(struct shard *s, unsigned member)
 {
+	unsigned others = EVERYBODY | maybe_clients(s);
 	switch (scheduler_random(8)) {
 	case 0:
 		shard_kill(s, member);
@@ -64,17 +73,17 @@ strike(struct shard *s, unsigned member)
 		freeze(s, member);
 		break;
 	case 4:
-		shard_cut(BIT(member), EVERYBODY);
-		shard_cut(EVERYBODY, BIT(member));
+		shard_cut(BIT(member), others);
+		shard_cut(others, BIT(member));
 		break;
 	case 5:
-		shard_cut(BIT(member), EVERYBODY);
+		shard_cut(BIT(member), others);
 		break;
 	case 6:
 		shard_reject(BIT(member), EVERYBODY, NET_BOTH);
 		break;
 	default:
-		shard_cut(EVERYBODY, BIT(member));
+		shard_cut(others, BIT(member));
 	}
 }
 
@@ -132,6 +141,7 @@ disturb_network(const struct shard *s, unsigned member)
 	unsigned others[] = {BIT(scheduler_random(s->members)), EVERYBODY & ~VOTERS, EVERYBODY,
 			     VOTERS};
 	unsigned other = others[scheduler_random(4)];
+	other |= maybe_clients(s);
 	uint64_t ways = 1 + scheduler_random(3);
 	enum net_traffic traffic = (enum net_traffic)scheduler_random(NET_BOTH + 1);
 	if (traffic != NET_NOTHING && scheduler_random(FIREWALL_ONE) == 0) {
@@ -150,6 +160,12 @@ disturb_network(const struct shard *s, unsigned member)
 static void
 command(struct shard *s, unsigned member)
 {
+	if (s->setup.address) { /* a set has no BUMPEPOCH */
+		shard_tell(s, member,
+			   scheduler_random(2) == 0 ? "CLUSTER FAILOVER"
+						    : "CLUSTER FAILOVER FORCE");
+		return;
+	}
 	if (shard_is_primary(s, member) && scheduler_random(2) == 0) {
 		/* BUMPEPOCH does nothing at the node with the greatest epoch. */
 		shard_tell(s, MEMBERS_MAX, "CLUSTER BUMPEPOCH");
@@ -170,7 +186,7 @@ end_some_faults(struct shard *s, unsigned member)
 	if (s->hosts[member].alive)
 		host_freeze(&s->hosts[member], false);
 	volume_faults(&s->hosts[member])->slow_us = 0;
-	for (unsigned other = 0; other < SHARD_HOSTS; other++) {
+	for (unsigned other = 0; other <= CLIENT_HOST; other++) {
 		net_cut(member, other, false);
 		net_cut(other, member, false);
 		net_reject(member, other, NET_NOTHING);

@@ -29,10 +29,10 @@
 #define FENCES_ONE   20 /* one in so many seeds ends with the checks of fences.h */
 
 struct options {
-	uint64_t seeds, first;
+	uint64_t seeds, first, episodes;
 	const char *only;
 	enum files files; /* FILES_COUNT: from the seed */
-	bool off, fences, all, verbose;
+	bool off, address, fences, all, verbose;
 };
 
 struct totals {
@@ -118,7 +118,7 @@ static void
 run_episodes(struct episode *e)
 {
 	struct totals *t = &run.totals;
-	unsigned episodes = is_only("fences") ? 0 : is_only("outages") ? 1 : EPISODES;
+	uint64_t episodes = is_only("fences") ? 0 : is_only("outages") ? 1 : run.options.episodes;
 	bool is_settled = recovery_await(e, "the start");
 	for (unsigned i = 0; i < episodes && is_settled; i++) {
 		unsigned before = e->p;
@@ -142,11 +142,15 @@ draw_setup(void)
 					       SPARES_TWO};
 	const struct options *o = &run.options;
 	const struct schedule *schedule = chosen_schedule();
-	struct setup setup = {.mode = !o->off};
+	struct setup setup = {.mode = !o->off, .address = o->address};
 	do {
 		uint64_t voters = o->off ? 2 : scheduler_random(SMALL_ONE);
 		setup.voters = voters < 2 ? (unsigned)voters : 2;
 		setup.spares = spares[scheduler_random(16)];
+		if (o->address) {
+			setup.voters = 0;
+			setup.spares = SPARES_NONE;
+		}
 		setup.files = o->files != FILES_COUNT ? o->files
 						      : (enum files)scheduler_random(FILES_COUNT);
 		setup.census = scheduler_random(2) == 0;
@@ -156,6 +160,8 @@ draw_setup(void)
 			   run.seed % BOTH_ONE == 3;
 	if (run.seed % DETECTOR_ONE == 2)
 		setup.shard_timeout_ms = 30 + (uint32_t)scheduler_random(120);
+	else if (o->address) /* a set always has one */
+		setup.shard_timeout_ms = 100 + (uint32_t)scheduler_random(901);
 	return setup;
 }
 
@@ -170,9 +176,9 @@ run_shard(void *owner)
 	workload_start(&run.workload, &run.shard);
 	census_watch_start(&run.census, &run.workload);
 	run_episodes(&e);
-	bool checks_fences =
-		setup.mode && (run.options.fences || is_only("fences") ||
-			       (run.options.only == NULL && scheduler_random(FENCES_ONE) == 0));
+	bool checks_fences = setup.mode && !setup.address &&
+			     (run.options.fences || is_only("fences") ||
+			      (run.options.only == NULL && scheduler_random(FENCES_ONE) == 0));
 	if (checks_fences)
 		recovery_await_calm(&e);
 	bool explains = !run.options.off || run.options.verbose;
@@ -202,13 +208,14 @@ run_seed(uint64_t seed)
 	static const struct net_faults faults = {
 		.loss = 20, .duplicate = 5, .reorder = 20, .delay_us = 30, .jitter_us = 40};
 	const struct options *o = &run.options;
-	snprintf(run.replay, sizeof(run.replay),
-		 "seed %lu failed: scripts/sim node --lossless --first %lu --seeds 1 "
-		 "--verbose%s%s%s%s%s%s\n",
-		 seed, seed, o->off ? " --off" : "", o->fences ? " --fences" : "",
-		 o->only != NULL ? " --only " : "", o->only != NULL ? o->only : "",
-		 o->files != FILES_COUNT ? " --files " : "",
-		 o->files != FILES_COUNT ? shard_files_name(o->files) : "");
+	snprintf(
+		run.replay, sizeof(run.replay),
+		"seed %lu failed: scripts/sim node --lossless --first %lu --seeds 1 --episodes %lu "
+		"--verbose%s%s%s%s%s%s%s\n",
+		seed, seed, o->episodes, o->off ? " --off" : "", o->address ? " --address" : "",
+		o->fences ? " --fences" : "", o->only != NULL ? " --only " : "",
+		o->only != NULL ? o->only : "", o->files != FILES_COUNT ? " --files " : "",
+		o->files != FILES_COUNT ? shard_files_name(o->files) : "");
 	run.seed = seed;
 	excuses_begin(seed);
 	violations_forget();
@@ -248,9 +255,12 @@ can_run(const struct options *o)
 {
 	const struct schedule *schedule = schedule_named(o->only);
 	if (is_only("outages"))
-		return !o->off && o->files == FILES_COUNT;
+		return !o->off && !o->address && o->files == FILES_COUNT;
 	if (schedule == NULL)
-		return is_only("single") || is_only("storm") || is_only("fences");
+		return is_only("single") || is_only("storm") || (is_only("fences") && !o->address);
+	if (o->address && (schedule->needs_cluster || schedule->spares != SPARES_NONE ||
+			   (schedule->voters != 0 && (schedule->voters & BIT(0)) == 0)))
+		return false;
 	return !(o->off && schedule->needs_mode) &&
 	       (o->files == FILES_COUNT || schedule->files == 0 ||
 		(schedule->files & BIT(o->files)) != 0);
@@ -263,23 +273,31 @@ read_options(int argc, char **argv, struct options *o)
 	static const struct option options[] = {
 		{"seeds", 1, NULL, 'n'}, {"first", 1, NULL, 'f'}, {"only", 1, NULL, 'x'},
 		{"files", 1, NULL, 'd'}, {"off", 0, NULL, 'o'}, {"all", 0, NULL, 'a'},
-		{"verbose", 0, NULL, 'v'}, {"fences", 0, NULL, 'c'}, {NULL, 0, NULL, 0},
+		{"verbose", 0, NULL, 'v'}, {"fences", 0, NULL, 'c'}, {"address", 0, NULL, 's'},
+		{"episodes", 1, NULL, 'e'}, {NULL, 0, NULL, 0},
 	};
 	/* clang-format on */
-	*o = (struct options){.seeds = 20, .first = 1, .files = FILES_COUNT};
+	*o = (struct options){.seeds = 20, .first = 1, .episodes = EPISODES, .files = FILES_COUNT};
 	for (int c; (c = getopt_long(argc, argv, "", options, NULL)) != -1;) {
 		if (c == 'n')
 			o->seeds = strtoull(optarg, NULL, 10);
 		else if (c == 'f')
 			o->first = strtoull(optarg, NULL, 10);
+		else if (c == 'e')
+			o->episodes = strtoull(optarg, NULL, 10);
 		else if (c == 'x')
 			o->only = optarg;
 		else if (c == '?' || (c == 'd' && !read_files(optarg, &o->files)))
 			return false;
 		o->off |= c == 'o';
+		o->address |= c == 's';
 		o->fences |= c == 'c';
 		o->all |= c == 'a';
 		o->verbose |= c == 'v';
+	}
+	if (o->address && (o->off || o->fences)) {
+		fputs("--address excludes --off and --fences\n", stderr);
+		return false;
 	}
 	if (o->only != NULL && !can_run(o)) {
 		fprintf(stderr, "there is no episode %s with these options\n", o->only);

@@ -266,8 +266,8 @@ const struct schedule outages[] = {
 	{OUTAGE(primary_is_cut_from_replicas)},
 	{OUTAGE(small_cluster_loses_primary), .voters = BIT(0) | BIT(1)},
 	{OUTAGE(primary_disk_is_full), .files = BIT(FILES_EVERYSEC)},
-	{OUTAGE(switch_off_and_on)},
-	{OUTAGE(laggard_wishes_off)},
+	{OUTAGE(switch_off_and_on), .needs_cluster = true},
+	{OUTAGE(laggard_wishes_off), .needs_cluster = true},
 	{.name = NULL},
 	/* clang-format on */
 };

@@ -405,7 +405,9 @@ schedule_fits(const struct schedule *schedule, const struct setup *setup)
 	return schedule->spares == setup->spares &&
 	       (schedule->files == 0 || (schedule->files & BIT(setup->files)) != 0) &&
 	       (schedule->voters == 0 || (schedule->voters & BIT(setup->voters)) != 0) &&
-	       (setup->mode || !schedule->needs_mode) && (setup->census || !schedule->needs_census);
+	       (setup->mode || !schedule->needs_mode) &&
+	       (setup->census || !schedule->needs_census) &&
+	       !(setup->address && schedule->needs_cluster);
 }
 
 const struct schedule *

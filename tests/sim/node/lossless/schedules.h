@@ -11,7 +11,8 @@ struct schedule {
 	enum spares spares;
 	unsigned files, voters; /* a bit for each value with which it runs; 0: with all */
 	bool needs_mode, needs_census;
-	bool by_name; /* it is never drawn */
+	bool needs_cluster; /* a replica set refuses one of its commands */
+	bool by_name;       /* it is never drawn */
 };
 
 /* Returns NULL if there is no schedule of this name. */

@@ -86,7 +86,9 @@ set_directives(struct shard *s, unsigned host, bool mode)
 		"sync-eligible", yes_or_no(host != 3 || setup->spares != SPARES_INELIGIBLE),
 		"min-sync-replicas", is_member && setup->needs_both ? "2" : "1",
 		"appendonly", yes_or_no(is_member && setup->files != FILES_RDB),
-		"appendfsync", setup->files == FILES_ALWAYS ? "always" : "everysec"};
+		"appendfsync", setup->files == FILES_ALWAYS ? "always" : "everysec",
+		setup->address ? "replica-set" : nullptr, "set 10.0.0.1:6379 10.0.0.2:6379 10.0.0.3:6379",
+		"service-address", "10.0.0.200"};
 	/* clang-format on */
 	memcpy(s->directives[host], directives, sizeof(directives));
 }
@@ -122,6 +124,27 @@ begin_mode(struct shard *s)
 		set_directives(s, i, true);
 }
 
+/* The other two members join by themselves. */
+static void
+found_set(struct shard *s)
+{
+	uint64_t until_us = scheduler_now_us() + SWITCH_US;
+	struct answer info;
+	if (scheduler_random(2) == 0) {
+		env_say("---- the clients obey ARP announcements");
+		callers_obey_announcements();
+	}
+	do {
+		scheduler_sleep(TELL_US);
+		shard_ask(s, 0, "INFO replication", &info);
+	} while (strstr(info.text, "sync_waits_for:init") == nullptr &&
+		 scheduler_now_us() < until_us);
+	shard_insist(s, 0, "CLUSTER INIT");
+	for (unsigned i = 0; i < s->members; i++)
+		memcpy(s->ids[i], s->hosts[i].node.cluster->cluster->nodes[0].id.bytes,
+		       SHARD_ID_LEN);
+}
+
 void
 shard_begin(struct shard *s, const struct setup *setup)
 {
@@ -138,10 +161,11 @@ shard_begin(struct shard *s, const struct setup *setup)
 	for (unsigned i = 0; i < SHARD_HOSTS; i++) {
 		if (!exists(s, i))
 			continue;
-		set_directives(s, i, false);
+		set_directives(s, i, setup->address);
 		struct host_shape shape = shape_of(s, i);
 		host_create(&s->hosts[i], i, &shape, s->root);
-		write_nodes_file(s, i);
+		if (!setup->address)
+			write_nodes_file(s, i);
 		if (i < s->members)
 			volume_mount(&s->hosts[i]);
 		host_boot(&s->hosts[i]);
@@ -151,7 +175,9 @@ shard_begin(struct shard *s, const struct setup *setup)
 		"timeout %u ms",
 		s->members, setup->voters, shard_files_name(setup->files), yes_or_no(setup->census),
 		s->timeout_us / 1000, setup->shard_timeout_ms);
-	if (setup->mode)
+	if (setup->address)
+		found_set(s);
+	else if (setup->mode)
 		begin_mode(s);
 }
 
@@ -451,8 +477,8 @@ void
 shard_cut(unsigned from, unsigned to)
 {
 	env_say("---- cut from hosts %#x to hosts %#x", from, to);
-	for (unsigned a = 0; a < SHARD_HOSTS; a++)
-		for (unsigned b = 0; b < SHARD_HOSTS; b++)
+	for (unsigned a = 0; a <= CLIENT_HOST; a++)
+		for (unsigned b = 0; b <= CLIENT_HOST; b++)
 			if ((from & BIT(a)) != 0 && (to & BIT(b)) != 0)
 				net_cut(a, b, true);
 }

@@ -6,6 +6,9 @@
  *
  * Groups of hosts are bit masks. Two voters are a quorum without the shard, so any replica that
  * reaches both can win an election.
+ *
+ * With setup.address, the three members are a replica set with a service address, and there are no
+ * other hosts.
  */
 #pragma once
 #include <stdint.h>
@@ -23,6 +26,8 @@
 #define SHARD_ID_LEN   40
 #define DIRECTIVES_MAX 12
 
+constexpr uint32_t SERVICE_ADDRESS = HOST_ADDRESS(199); /* 10.0.0.200 */
+
 struct answer;
 
 enum spares { SPARES_NONE, SPARES_ONE, SPARES_INELIGIBLE, SPARES_TWO };
@@ -35,6 +40,7 @@ struct setup {
 	bool mode;       /* sync-replication */
 	bool census;     /* sync-census */
 	bool needs_both; /* min-sync-replicas 2, with three members */
+	bool address;    /* replica-set and service-address */
 	enum spares spares;
 	enum files files;
 	unsigned voters;
@@ -103,7 +109,7 @@ void shard_hold(unsigned from, unsigned to, enum net_traffic traffic);
 void shard_hold_both_ways(unsigned a, unsigned b, enum net_traffic traffic);
 /* Calls net_reject() for both directions between two groups of hosts. */
 void shard_reject(unsigned a, unsigned b, enum net_traffic traffic);
-/* Cuts each direction from one group of hosts to another. */
+/* Cuts each direction from one group of hosts to another. These may include CLIENT_HOST. */
 void shard_cut(unsigned from, unsigned to);
 /* Restarts from their last files those of these members that are dead or have exited. */
 void shard_revive(struct shard *s, unsigned members);

@@ -259,21 +259,32 @@ read_once(struct actor *c)
 	perform(c, &r);
 }
 
+static bool
+connect_actor(struct actor *c, uint64_t patience_us)
+{
+	if (!c->all->shard->setup.address)
+		return caller_call_within(&c->caller, c->member, patience_us);
+	if (!caller_call_address(&c->caller, SERVICE_ADDRESS, patience_us))
+		return false;
+	c->member = c->caller.host;
+	return true;
+}
+
+/* A client of the address learns of a member's end only from the network. */
 static void
 run_client(void *owner)
 {
 	struct actor *c = owner;
 	struct workload *w = c->all;
-	const struct host *host = &w->shard->hosts[c->member];
+	const struct shard *s = w->shard;
 	for (; !w->stopping; scheduler_sleep(1 + scheduler_random(w->think_us))) {
-		if (!host->alive || c->caller.ended || c->caller.closing)
+		bool is_down = !s->setup.address && !s->hosts[c->member].alive;
+		if (is_down || c->caller.ended || c->caller.closing)
 			caller_hang_up(&c->caller);
-		if (!host->alive ||
-		    (c->caller.conn == NULL &&
-		     !caller_call_within(&c->caller, c->member, w->shard->lease_us / 4)))
+		if (is_down || (c->caller.conn == NULL && !connect_actor(c, s->lease_us / 4)))
 			continue;
 		if (((c->writes ? w->writing : w->reading) & BIT(c->member)) == 0 ||
-		    (host_is_replica(host) && scheduler_random(REPLICA_ONE) != 0))
+		    (host_is_replica(&s->hosts[c->member]) && scheduler_random(REPLICA_ONE) != 0))
 			continue;
 		if (c->writes)
 			write_once(c);
@@ -333,7 +344,7 @@ read_final(struct actor *c, unsigned group)
 		if (c->caller.conn == NULL) {
 			c->member = shard_settled_primary(c->all->shard);
 			if (c->member != NOBODY)
-				caller_call(&c->caller, c->member);
+				connect_actor(c, CALLER_PATIENCE_US);
 		}
 		enum answer_kind kind = c->caller.conn != NULL ? perform(c, &r) : ANSWER_NONE;
 		if (kind != ANSWER_NONE && kind != ANSWER_ERROR)

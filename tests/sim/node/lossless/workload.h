@@ -4,6 +4,9 @@
  * Each member has clients of its own, which never follow -MOVED. A deposed primary therefore gets
  * requests for as long as it considers itself a primary. No fault affects the clients' links.
  *
+ * If the shard has a service address, all clients connect to that instead, and belong to the member
+ * that has accepted them. Their links can then be cut too.
+ *
  * In the mode, the replies are also checked as they leave: a token must have reached a second
  * member's replication stream before any frame shows it.
  */
