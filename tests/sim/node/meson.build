@@ -31,11 +31,11 @@ sim_lcores = executable('sim_lcores',
   c_args: dpdk_args)
 # One shard with sync-replication.
 sim_lossless = executable('sim_lossless',
-  files('lossless/census.c', 'lossless/faults.c', 'lossless/fences.c',
+  files('lossless/address.c', 'lossless/census.c', 'lossless/faults.c', 'lossless/fences.c',
     'lossless/main.c', 'lossless/outages.c', 'lossless/recovery.c', 'lossless/rosters.c',
     'lossless/schedules.c', 'lossless/shard.c', 'lossless/steps.c', 'lossless/workload.c'),
   objects: [sim_machine, sim_node.extract_objects('book.c', 'excuses.c', 'members.c', 'volume.c')],
-  link_args: volume_args,
+  link_args: [volume_args, '-Wl,--wrap=service_write_announcement'], # lossless/address.c
   include_directories: root,
   dependencies: [sim_env, history_dep],
   c_args: dpdk_args)

@@ -70,6 +70,8 @@ struct place { /* the port of one host */
 static struct {
 	struct net_faults faults;
 	uint64_t sent, lost;
+	net_tapper *tap;
+	void *tap_owner;
 	struct place places[NET_HOSTS_MAX];
 } net;
 
@@ -259,7 +261,10 @@ carry(unsigned from, unsigned to, const uint8_t *bytes, uint32_t len)
 		return;
 	}
 	struct queue *queue = queue_of(receiver, bytes, len);
-	if (chance(f->loss) || queue->count >= FRAMES_MAX) {
+	bool is_lost = chance(f->loss) || queue->count >= FRAMES_MAX;
+	if (net.tap != nullptr)
+		net.tap(net.tap_owner, from, to, (struct span){bytes, len}, is_lost);
+	if (is_lost) {
 		net.lost++;
 		return;
 	}
@@ -375,6 +380,12 @@ net_cut(unsigned from, unsigned to, bool cut)
 	net.places[from].cut[to] = cut;
 }
 
+bool
+net_is_cut(unsigned from, unsigned to)
+{
+	return net.places[from].cut[to];
+}
+
 void
 net_drop(unsigned from, unsigned to, enum net_traffic traffic)
 {
@@ -438,6 +449,13 @@ net_watch(unsigned to, net_watcher *watch, void *owner)
 {
 	net.places[to].watch = watch;
 	net.places[to].watch_owner = owner;
+}
+
+void
+net_tap(net_tapper *tap, void *owner)
+{
+	net.tap = tap;
+	net.tap_owner = owner;
 }
 
 void

@@ -32,6 +32,7 @@ enum net_traffic {
 };
 
 typedef void net_watcher(void *owner, unsigned from, struct span payload);
+typedef void net_tapper(void *owner, unsigned from, unsigned to, struct span frame, bool is_lost);
 
 void net_begin(const struct net_faults *faults);
 /* Connects a port whose id is the host's number. plan.queues and the pools must be set. */
@@ -40,6 +41,7 @@ void net_plug(struct port *port);
 void net_unplug(unsigned host);
 /* Cuts or restores one direction. */
 void net_cut(unsigned from, unsigned to, bool cut);
+bool net_is_cut(unsigned from, unsigned to);
 /* Drops these kinds of traffic in one direction. */
 void net_drop(unsigned from, unsigned to, enum net_traffic traffic);
 /* Limits one direction to so many bytes per second; 0: no limit. */
@@ -64,6 +66,9 @@ uint32_t net_lose(uint32_t loss);
 void net_heal(void);
 /* Calls watch with the payload of each TCP segment that is sent to this host. */
 void net_watch(unsigned to, net_watcher *watch, void *owner);
+/* Calls tap with each frame that has passed the cuts, holds and firewalls, also if it is then lost
+ * by chance. */
+void net_tap(net_tapper *tap, void *owner);
 
 /* Ethernet address of a host, whose last byte is its number. */
 void net_mac(unsigned host, uint8_t mac[6]);

@@ -243,6 +243,13 @@ scheduler_freeze(int task, bool frozen)
 	set_due(found, found->at_us);
 }
 
+bool
+scheduler_is_frozen(int task)
+{
+	const struct task *found = find(task);
+	return found != nullptr && found->frozen;
+}
+
 /* Returns the task that is due first; one of them at random if there are several. */
 static int
 choose(void)

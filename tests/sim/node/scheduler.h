@@ -48,6 +48,7 @@ scheduler_sleep(uint64_t us)
 void scheduler_wake(int task, uint64_t at_us);
 /* A frozen task does not run, but calls that wake it are remembered. */
 void scheduler_freeze(int task, bool frozen);
+bool scheduler_is_frozen(int task);
 
 bool scheduler_ended(int task);
 

@@ -15,6 +15,7 @@
 #include "tests/sim/node/book.h"
 #include "tests/sim/node/env.h"
 #include "tests/sim/node/excuses.h"
+#include "tests/sim/node/lossless/address.h"
 #include "tests/sim/node/lossless/faults.h"
 #include "tests/sim/node/lossless/fences.h"
 #include "tests/sim/node/lossless/outages.h"
@@ -39,6 +40,7 @@ struct totals {
 	uint64_t seeds, failed, virtual_us, episodes, failovers, longest_outage_us;
 	uint64_t longest_recovery_us, stops, censuses, excused;
 	uint64_t operations, acknowledged, lost, seeds_with_loss, not_linearizable;
+	struct address_totals address;
 };
 
 static struct {
@@ -114,19 +116,25 @@ run_episode(struct episode *e)
 	return schedule->name;
 }
 
+static bool
+await_recovery(struct episode *e, const char *after)
+{
+	return recovery_await(e, after) && (!run.options.address || address_await(e, after));
+}
+
 static void
 run_episodes(struct episode *e)
 {
 	struct totals *t = &run.totals;
 	uint64_t episodes = is_only("fences") ? 0 : is_only("outages") ? 1 : run.options.episodes;
-	bool is_settled = recovery_await(e, "the start");
+	bool is_settled = await_recovery(e, "the start");
 	for (unsigned i = 0; i < episodes && is_settled; i++) {
 		unsigned before = e->p;
 		save_files(e->shard);
 		e->may_stop = false;
 		const char *name = run_episode(e);
 		shard_heal(e->shard);
-		is_settled = recovery_await(e, name);
+		is_settled = await_recovery(e, name);
 		t->episodes++;
 		t->failovers += e->p != before;
 		if (e->outage_us > t->longest_outage_us)
@@ -175,7 +183,11 @@ run_shard(void *owner)
 	shard_begin(&run.shard, &setup);
 	workload_start(&run.workload, &run.shard);
 	census_watch_start(&run.census, &run.workload);
+	if (setup.address)
+		address_start(&run.shard, &t->address);
 	run_episodes(&e);
+	if (setup.address)
+		address_stop();
 	bool checks_fences = setup.mode && !setup.address &&
 			     (run.options.fences || is_only("fences") ||
 			      (run.options.only == NULL && scheduler_random(FENCES_ONE) == 0));
@@ -320,6 +332,8 @@ main(int argc, char **argv)
 	for (uint64_t i = 0; i < o->seeds && (t->failed == 0 || o->all); i++)
 		run_seed(o->first + i);
 	excuses_print();
+	if (o->address)
+		address_print(&t->address);
 	printf("%lu seeds with sync-replication %s, %.0f virtual s in %.1f s of CPU\n"
 	       "%lu episodes, %lu of them changed the primary, %lu stopped without sync-census\n"
 	       "%lu censuses lost %lu writes that no member had any more\n"
