@@ -21,6 +21,11 @@ def test_few_fresh_seeds_of_whole_nodes_fail(options):
     run_script("sim", "node", *options, "--first", str(first), "--seeds", "100", "--rate", "60")
 
 
+def test_fresh_seeds_keep_the_invariants_of_a_service_address():
+    first = 10_000 + secrets.randbelow(1_000_000_000)
+    run_script("sim", "node", "--lossless", "--address", "--first", str(first), "--seeds", "100")
+
+
 def test_fresh_seeds_are_linearizable_with_sync_replication():
     first = 10_000 + secrets.randbelow(1_000_000_000)
     run_script("sim", "node", "--lossless", "--first", str(first), "--seeds", "300")

@@ -60,6 +60,8 @@ if get_option('b_sanitize') != 'thread'
   test('sim/lossless', sim_lossless, args: ['--seeds', unsanitized ? '6' : '2'], suite: ['sim', 'full'], timeout: 300)
   test('sim/lossless_outages', sim_lossless, args: ['--only', 'outages', '--seeds', unsanitized ? '13' : '2'], suite: unsanitized ? ['sim', 'full'] : 'sim', timeout: 300)
   test('sim/lossless_brief', sim_lossless, args: ['--seeds', unsanitized ? '3' : '1'], suite: ['sim', 'brief'], timeout: 300)
+  test('sim/lossless_address', sim_lossless, args: ['--address', '--seeds', unsanitized ? '4' : '2'], suite: ['sim', 'full'], timeout: 300)
+  test('sim/lossless_address_brief', sim_lossless, args: ['--address', '--only', 'one_notice', '--files', 'rdb', '--episodes', '1', '--seeds', '1'], suite: ['sim', 'brief'], timeout: 300)
   test('sim/lossless_fences', sim_lossless, args: ['--only', 'fences', '--seeds', '2'], suite: ['sim', 'scripted'], timeout: 300)
   test('sim/lossless_fences_after_force', sim_lossless, args: ['--only', 'force_lingers', '--fences', '--seeds', '1'], suite: ['sim', 'scripted'], timeout: 300)
   # About half of the seeds make the dead link the one that counts.
