@@ -17,6 +17,7 @@
 #include "app/node/keeper/keeper_steps.h"
 #include "app/node/keeper/last_streams.h"
 #include "app/node/loop/control.h"
+#include "cluster/address/holder.h"
 #include "proto/base/assert.h"
 #include "proto/base/crc16.h"
 #include "tests/sim/node/env.h"
@@ -300,6 +301,17 @@ run_keeper(void *of)
 	free_keeper(host);
 }
 
+/* The keeper resets the clients of a service address only when it hears the successor, and needs
+ * the node's memory for that. Half of the crashes go without, so that the next fault can follow at
+ * once. The successor's tickles must then suffice. */
+static uint64_t
+memory_lasts_us(const struct host *host)
+{
+	if (host->node.address_service == nullptr || scheduler_random(2) == 0)
+		return 0;
+	return scheduler_random(2 * HOLDER_YIELD_US);
+}
+
 /* The steps are prepared only now, because their pool takes time and memory. That makes no
  * difference here: lcores stop where all tables are whole. */
 void
@@ -311,7 +323,10 @@ host_kill_process(struct host *host)
 	ASSERT(steps != NULL);
 	if (has_ended)
 		keeper_steps_forget_node(steps);
-	for (uint32_t us = keeper_steps_turn(steps); !keeper_steps_has_reset_clients(steps);
+	uint64_t until_us = has_ended ? 0 : scheduler_now_us() + memory_lasts_us(host);
+	for (uint32_t us = keeper_steps_turn(steps);
+	     !keeper_steps_has_reset_clients(steps) ||
+	     (scheduler_now_us() < until_us && us != KEEPER_STEPS_OVER);
 	     us = keeper_steps_turn(steps))
 		scheduler_sleep(us + 1);
 	copy_streams(keeper_steps_streams(steps));
