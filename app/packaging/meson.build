@@ -4,10 +4,12 @@ paths = configuration_data({'bindir': get_option('prefix') / get_option('bindir'
   'datadir': get_option('prefix') / data})
 configure_file(input: 'pollis.service.in', output: 'pollis.service', configuration: paths,
   install_dir: get_option('unitdir') != '' ? get_option('unitdir') : get_option('prefix') / 'lib/systemd/system')
-configure_file(input: 'systemd/vfio.conf.in', output: 'vfio.conf', configuration: paths,
-  install_dir: data / 'pollis/systemd')
+foreach name : ['vfio.conf', 'service_address.conf']
+  configure_file(input: 'systemd' / name + '.in', output: name, configuration: paths,
+    install_dir: data / 'pollis/systemd')
+endforeach
 install_data('systemd/af_xdp.conf', 'systemd/net_af_xdp.conf', 'systemd/uio.conf', install_dir: data / 'pollis/systemd')
-install_data('systemd/grant-vfio', install_dir: data / 'pollis/systemd', install_mode: 'rwxr-xr-x')
+install_data('systemd/grant-vfio', 'systemd/prepare-service-address', install_dir: data / 'pollis/systemd', install_mode: 'rwxr-xr-x')
 install_data('container/entrypoint', 'container/probe', install_dir: data / 'pollis/container', install_mode: 'rwxr-xr-x')
 install_data('container/statefulset.yaml', 'container/statefulset-shared.yaml', 'container/replica-set.yaml', install_dir: data / 'pollis/container')
 install_data('pollis.conf', 'haproxy.cfg', install_dir: data / 'pollis')

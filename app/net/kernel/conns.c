@@ -14,6 +14,7 @@
 #include "app/db/store/allocator.h"
 #include "app/net/kernel/tcp_socket.h"
 #include "app/net/tcp/conn_layer.h"
+#include "app/net/tcp/service.h"
 #include "app/sys/threads/ipc/notes.h"
 #include "app/sys/threads/log.h"
 #include "proto/base/counter.h"
@@ -40,7 +41,7 @@ struct kernel_conn {
 	bool is_open;   /* it is connected */
 	bool has_input; /* the socket may have bytes, or their end */
 	bool reads_to_the_end; /* a short read does not mean that the socket is empty */
-	bool input_ended;
+	bool input_ended, has_sent_fin;
 	bool may_write; /* its next write has been taken from the budget */
 	bool waits[DIRECTIONS];
 	TAILQ_ENTRY(kernel_conn) links[DIRECTIONS];
@@ -204,6 +205,12 @@ announce(const struct kernel_conns *kernel, const struct socket_place *place, st
 		  place->is_outgoing ? local : remote, place->is_outgoing ? remote : local);
 }
 
+static uint32_t
+index_of(const struct kernel_conns *kernel, const struct socket_place *place)
+{
+	return (uint32_t)(place - kernel->table.places);
+}
+
 /* An accepted layer may end in here, if the stack refuses it. */
 static void
 establish(struct kernel_conns *kernel, struct kernel_conn *c)
@@ -218,10 +225,15 @@ establish(struct kernel_conns *kernel, struct kernel_conn *c)
 		counter_add(&kernel->opened, 1);
 		announce(kernel, place, socket_address_ip(&local));
 	}
-	if (place->is_outgoing)
+	if (place->is_outgoing) {
 		layer_connected(&c->layer);
-	else
+	} else if (!place->is_tcp ||
+		   service_socket_accepted(c->layer.upper, index_of(kernel, place))) {
+		place->at_service = conn_is_at_service(c->layer.upper);
 		layer_accept(&c->layer);
+	} else {
+		layer_abort(&c->layer);
+	}
 }
 
 static void
@@ -249,6 +261,7 @@ on_end(struct layer *layer)
 	struct kernel_conns *kernel = kernel_of(layer->provider);
 	struct kernel_conn *c = conn_of(layer);
 	counter_add(&kernel->closed, c->is_open && c->place->is_tcp);
+	service_socket_ended(layer->upper, index_of(kernel, c->place));
 	dequeue(kernel, c, READING);
 	dequeue(kernel, c, WRITING);
 	unwatch(kernel, c);
@@ -387,6 +400,20 @@ write_or_wait(struct kernel_conns *kernel, struct kernel_conn *c)
 		enqueue(kernel, c, WRITING);
 }
 
+/* A handover waits for the replies at the service address, but cannot see those of a closed socket.
+ * So it stays open until its FIN is acknowledged, which the kernel reports as room. */
+static bool
+awaits_last_ack(struct kernel_conns *kernel, struct kernel_conn *c)
+{
+	if (!c->place->at_service || c->error != 0 || tcp_socket_unacknowledged(c->place->fd) == 0)
+		return false;
+	if (!c->has_sent_fin)
+		shutdown(c->place->fd, SHUT_WR);
+	c->has_sent_fin = true;
+	socket_table_await_room(&kernel->table, c->place);
+	return true;
+}
+
 static void
 on_send(struct layer *layer)
 {
@@ -402,7 +429,7 @@ on_send(struct layer *layer)
 	}
 	if (c->error == 0 && layer_sendable(layer) > 0)
 		write_or_wait(kernel, c);
-	if (layer_is_drained(layer))
+	if (layer_is_drained(layer) && !awaits_last_ack(kernel, c))
 		layer_end(layer, TCP_EVENT_CLOSED);
 	else
 		consider_reading(kernel, c); /* the user may have made room */

@@ -69,6 +69,7 @@ take_place(struct socket_table *table)
 		atomic_store(&table->cursor, at);
 		atomic_fetch_add(&table->taken_count, 1);
 		place->replicates = place->is_outgoing = place->reports_room = false;
+		place->at_service = false;
 		place->backoff = (struct backoff){0};
 		return place;
 	}
@@ -341,8 +342,10 @@ void
 socket_table_close(struct socket_table *table)
 {
 	socket_table_close_listeners(table);
-	if (atomic_load(&table->taken_count) > 0)
+	if (atomic_load(&table->taken_count) > 0) {
 		socket_table_close_sockets(table, false);
+		socket_table_reset_at_service(table);
+	}
 	pthread_mutex_destroy(&table->lock);
 	shared_unmap(table->places, table->place_count * sizeof(*table->places));
 }
@@ -360,11 +363,22 @@ void
 socket_table_close_sockets(struct socket_table *table, bool only_replication)
 {
 	for (struct socket_place *p = table->places; p < table->places + table->place_count; p++) {
-		if (p->fd <= 0 || (only_replication && !p->replicates))
+		if (p->fd <= 0 || ((only_replication || p->at_service) && !p->replicates))
 			continue;
 		backoff_release(&p->backoff, p->fd);
 		if (p->is_tcp)
 			tcp_socket_prepare_close(p->fd, false);
+		close_and_clear(&p->fd);
+	}
+}
+
+void
+socket_table_reset_at_service(struct socket_table *table)
+{
+	for (struct socket_place *p = table->places; p < table->places + table->place_count; p++) {
+		if (p->fd <= 0 || !p->at_service)
+			continue;
+		tcp_socket_prepare_close(p->fd, true);
 		close_and_clear(&p->fd);
 	}
 }

@@ -14,7 +14,7 @@
 #include "app/sys/threads/idle.h"
 #include "proto/base/address.h"
 
-#define SOCKET_LISTENERS_MAX 49u /* 3 ports at 16 addresses, and the Unix socket */
+#define SOCKET_LISTENERS_MAX 55u /* 3 ports at 18 addresses, and the Unix socket */
 /* After these events a read can stop short of the socket's last byte, or of its end. */
 #define SOCKET_INTERRUPTIONS (EPOLLRDHUP | EPOLLHUP | EPOLLERR | EPOLLPRI)
 
@@ -22,6 +22,7 @@ struct socket_place {
 	_Atomic bool is_taken;
 	bool replicates; /* it is a link between a primary and its replica */
 	bool is_tcp, is_outgoing;
+	bool at_service;   /* its local address is the service address */
 	bool reports_room; /* its events include EPOLLOUT */
 	int fd;            /* 0: none */
 	struct address remote;
@@ -100,7 +101,9 @@ void socket_table_release(struct socket_table *table, struct socket_place *place
 
 /* These are for the keeper, when the lcore has ended. They take no lock and allocate nothing. */
 void socket_table_close_listeners(struct socket_table *table);
+/* This leaves the clients at the service address to the next function. */
 void socket_table_close_sockets(struct socket_table *table, bool only_replication);
+void socket_table_reset_at_service(struct socket_table *table);
 /* Returns the place of an accepted TCP socket, or NULL. */
 struct socket_place *socket_table_find(struct socket_table *table, struct address remote,
 				       uint16_t remote_port, uint16_t local_port);

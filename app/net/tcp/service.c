@@ -100,6 +100,40 @@ service_conn_ended(struct conn *conn)
 	stack_set_service_client(conn->stack, place_of(conn), nullptr);
 }
 
+/* The stack's own connections are never at the address then, so the places do not collide. The
+ * kernel knows the next hop. */
+bool
+service_socket_accepted(struct conn *conn, uint32_t place)
+{
+	struct stack *stack = conn->stack;
+	const struct conn_head *head = &conn->head;
+	if (stack->config.service == nullptr || stack->config.self == 0)
+		return true;
+	if (service_is_due(stack))
+		stack_follow_service(stack);
+	const struct packet_host host = host_at(&stack->config.host, true);
+	if (!address_equal(conn_local_address(conn), host_address_for(&host, head->remote_address)))
+		return true;
+	if (!service_is_served(stack))
+		return false;
+	conn->flags |= CONN_SERVICE;
+	stack->service_conns++;
+	stack_set_service_client(stack, place,
+				 &(struct service_client){.address = head->remote_address,
+							  .port = head->remote_port,
+							  .local_port = head->local_port});
+	return true;
+}
+
+void
+service_socket_ended(struct conn *conn, uint32_t place)
+{
+	if (!conn_is_at_service(conn))
+		return;
+	conn->stack->service_conns--;
+	stack_set_service_client(conn->stack, place, nullptr);
+}
+
 bool
 stack_has_service_orphans(const struct stack *stack)
 {
@@ -107,6 +141,12 @@ stack_has_service_orphans(const struct stack *stack)
 	TAILQ_FOREACH (conn, &stack->orphans, ready_link)
 		if (conn_is_at_service(conn) && conn->tx_bytes > 0)
 			return true;
+	const struct layer *layer;
+	for (unsigned kind = 0; kind < LAYER_KINDS && stack_has_kernel(stack); kind++)
+		LIST_FOREACH (layer, &stack->layers.providers[kind]->layers, link)
+			if (layer->closing && !layer->ended && conn_is_at_service(layer->upper) &&
+			    conn_unacknowledged(layer->upper) > 0)
+				return true;
 	return false;
 }
 
@@ -135,6 +175,11 @@ end_connections(struct stack *stack)
 		if ((conn->flags & (CONN_SERVICE | CONN_ENDED)) == CONN_SERVICE)
 			conn_abort(conn);
 	}
+	struct layer *layer;
+	if (stack_has_kernel(stack))
+		LIST_FOREACH (layer, &stack->layers.providers[LAYER_KERNEL]->layers, link)
+			if (conn_is_at_service(layer->upper))
+				layer_abort(layer);
 }
 
 static void

@@ -18,6 +18,7 @@
 #include "proto/base/networks.h"
 #include "proto/inet/service_frames.h"
 
+struct conn;
 struct stack;
 
 constexpr uint32_t SERVICE_SYNS_MAX = 1024; /* of an lcore; the newest are kept */
@@ -87,6 +88,11 @@ void stack_follow_service(struct stack *stack);
 /* Writes the client at a place of the stack's table. nullptr frees the place. */
 void stack_set_service_client(struct stack *stack, uint32_t place,
 			      const struct service_client *client);
+/* These two are for the connection of an accepted socket of the kernel, whose addresses are set.
+ * place is the socket's. The first returns false if the connection must be reset, because it is at
+ * the address and the node does not serve there. */
+bool service_socket_accepted(struct conn *conn, uint32_t place);
+void service_socket_ended(struct conn *conn, uint32_t place);
 /* Returns whether a released connection at the address has bytes that are not acknowledged. */
 bool stack_has_service_orphans(const struct stack *stack);
 /* Returns whether stack_send_service_frame() has room for so many frames. */

@@ -9,6 +9,7 @@
 
 #include "app/data/repl/repl.h"
 #include "app/db/exec/feed.h"
+#include "app/net/kernel/shared_address.h"
 #include "app/net/port/inherit.h"
 #include "app/net/tcp/final_resets.h"
 #include "app/node/cluster/notice_calls.h"
@@ -70,6 +71,7 @@ struct keeper_steps {
 	bool has_reset_clients;
 	struct last_streams streams;
 	const struct service_shared *service; /* NULL: there is none, or the node is forgotten */
+	struct shared_address *shared;        /* likewise, and if the node has a DPDK port */
 	struct last_address address;
 };
 
@@ -88,8 +90,10 @@ note_node(struct keeper_steps *a, struct local_node *node)
 	a->wire = &node->wire;
 	a->stack = node->data[0]->stack;
 	final_resets_init(&a->final, a->stack);
-	if (node->address_service != NULL)
+	if (node->address_service != NULL) {
 		a->service = address_service_shared(node->address_service);
+		a->shared = address_service_kernel(node->address_service);
+	}
 	if (node->cluster != NULL) {
 		a->repl = node->repl;
 		a->token = node->token;
@@ -147,6 +151,7 @@ keeper_steps_forget_node(struct keeper_steps *a)
 {
 	follow_node(a);
 	a->service = NULL;
+	a->shared = NULL;
 	if (a->begun_us == 0)
 		a->refuse_us = a->brief_us;
 	a->lcore_count = 0;
@@ -243,7 +248,11 @@ reset_lcore(struct keeper_steps *a, const struct lcore_conns *l, bool peers)
 	reset_table(a, &l->table, peers);
 	if (l->sockets == NULL)
 		return;
+	if (a->shared != NULL && !l->table.is_bus)
+		shared_address_withdraw(a->shared);
 	socket_table_close_listeners(l->sockets);
+	if (!peers && !last_address_yields(&a->address))
+		socket_table_reset_at_service(l->sockets);
 	if (!l->table.is_bus)
 		socket_table_close_sockets(l->sockets, peers);
 	else if (peers)
@@ -317,8 +326,12 @@ follow_address(struct keeper_steps *a, uint64_t us)
 	struct final_frame tickle;
 	if (last_address_ends_clients(&a->address, a->now_us, us >= a->refuse_us))
 		a->clients_at_us = us;
-	while (last_address_tickle(&a->address, &a->final.host, &tickle))
-		send_frame(a, &tickle);
+	while (last_address_tickle(&a->address, &a->final.host, &tickle)) {
+		if (a->shared != NULL)
+			shared_address_send(a->shared, (struct span){tickle.bytes, tickle.len});
+		else
+			send_frame(a, &tickle);
+	}
 }
 
 /* The bus comes first, so that a fault in a stream cannot keep the notice back. */
@@ -351,13 +364,30 @@ begin(struct keeper_steps *a)
 	}
 }
 
+static bool
+receive_for_address(struct keeper_steps *a)
+{
+	struct service_heard heard;
+	struct packet syn;
+	for (unsigned i = 0; i < BURST; i++) {
+		enum shared_input input = shared_address_receive(a->shared, &heard, &syn);
+		if (input == SHARED_NOTHING)
+			return i > 0;
+		if (input == SHARED_HEARD)
+			hears_of_address(a, &heard);
+		else if (input == SHARED_SYN && !last_address_takes(&a->address, &syn))
+			shared_address_refuse(a->shared, &syn);
+	}
+	return true;
+}
+
 /* Polls each queue once, and returns whether anything had arrived. */
 static bool
 receive(struct keeper_steps *a)
 {
 	struct rte_mbuf *received[BURST];
 	struct final_frame answer;
-	bool any = false;
+	bool any = a->shared != NULL && receive_for_address(a);
 	for (uint16_t q = 0; q < a->port->plan.queues && a->is_ready; q++) {
 		uint16_t count = port_rx(a->port, q, received, BURST);
 		for (uint16_t i = 0; i < count; i++)

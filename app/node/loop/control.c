@@ -393,8 +393,10 @@ turn_stack(struct local_node *node, uint64_t now_us)
 		stop(node);
 	}
 	control_calls_turn(&node->control_calls, now_us);
-	if (node->address_service != NULL)
+	if (node->address_service != NULL) {
 		address_service_turn(node->address_service);
+		kernel_ports_follow_service(node, now_us);
+	}
 	if (node->sentinel != NULL)
 		sentinel_port_turn(node->sentinel, now_us);
 	return transmit(node, now_us) || received > 0;

@@ -10,6 +10,7 @@
 #include "app/db/exec/databases.h"
 #include "app/db/exec/locks.h"
 #include "app/node/loop/data.h"
+#include "app/node/loop/kernel_ports.h"
 #include "app/sys/threads/ipc/cluster_words.h"
 
 /* Goes on counting, and stops at a busy slot. Keys that wait to be deleted do not count. */
@@ -181,6 +182,8 @@ control_requests_mail(struct data_lcore *d, const struct mail *mail, uint64_t)
 	} else if (mail->kind == MAIL_DROP_SLOT) {
 		slot_bitmap_set(&d->control_requests.to_keep, (uint16_t)mail->a, true);
 		try_drop(d, (uint16_t)mail->a);
+	} else if (mail->kind == MAIL_LISTEN_AT_SERVICE) {
+		kernel_ports_serve(d);
 	} else if (mail->kind == MAIL_CLUSTER_WORDS) {
 		feed_setslot(d, (struct cluster_words *)(uintptr_t)mail->a, mail->b);
 	} else if (mail->kind == MAIL_LOGIN_FAILED) {

@@ -12,6 +12,7 @@
 #include "app/net/kernel/tcp_socket.h"
 #include "app/net/port/xdp/xdp.h"
 #include "app/node/loop/node.h"
+#include "app/node/service_address/service.h"
 #include "app/sys/process/open_files.h"
 #include "app/sys/threads/log.h"
 
@@ -24,9 +25,12 @@
 #define FILES_OWN     48 /* about as many are open without a client */
 #define LCORE_PORTS   3  /* at most: port, tls-port and one of lcore-ports */
 
+constexpr uint64_t SERVICE_RETRY_US = 1000000;
+
 #define NO_SCOPE "the scope of a link-local address is ignored, so name its link in interface"
 
-static_assert(LCORE_PORTS * BIND_WORDS_MAX < SOCKET_LISTENERS_MAX, "and the Unix socket");
+static_assert(LCORE_PORTS * (BIND_WORDS_MAX + ADDRESS_FAMILIES) < SOCKET_LISTENERS_MAX,
+	      "and the Unix socket");
 
 /* ---- tables ---- */
 
@@ -259,21 +263,51 @@ kernel_ports_keep_bind(struct kernel_ports *ports, const struct bind_list *bind)
 		ports->bind.words[i].may_be_missing = !bind->words[i].optional;
 }
 
+static struct bind_list
+with_service(struct bind_list bind, const struct service_address *service)
+{
+	for (unsigned family = 0; family < ADDRESS_FAMILIES; family++) {
+		struct address address = service->of[family];
+		if (!address_is_none(address) && !bind_names(&bind, bind_wildcard(family)))
+			bind.words[bind.count++] =
+				(struct bind_word){.address = address, .may_be_missing = true};
+	}
+	return bind;
+}
+
+/* A former holder still sends replies and resets when the route of the service address is gone.
+ * The kernel allows that only to transparent sockets, and accepted ones inherit the option. */
+static void
+make_transparent(const struct socket_table *sockets, const struct service_address *service)
+{
+	for (const struct socket_listener *l = sockets->listeners;
+	     l < sockets->listeners + SOCKET_LISTENERS_MAX; l++) {
+		enum address_family family = address_family(l->address);
+		if (l->fd > 0 && l->port != 0 && !address_is_none(service->of[family]))
+			tcp_socket_set(l->fd, IPPROTO_IP, IP_TRANSPARENT, true);
+	}
+}
+
 /* Returns 0, or the port that has failed. A wildcard and an address exclude each other, so the old
  * listeners have to go first. */
 static uint16_t
 open_ports(struct local_node *node, const struct config *config, const struct bind_list *bind,
 	   char *error, size_t size)
 {
+	const struct service_address *service = &node->listeners.kernel.service;
+	const struct bind_list for_clients = with_service(*bind, service);
 	struct xdp *xdp = node->port->xdp;
 	uint16_t failed = 0;
 	if (xdp != NULL)
 		claims_share(&xdp->claims, true);
 	for (unsigned i = node->control_stack != NULL ? 0 : 1; i <= node->data_count; i++) {
-		const struct wanted wanted = wanted_of(node, i, config, bind);
+		const struct wanted wanted =
+			wanted_of(node, i, config, i > 0 ? &for_clients : bind);
 		close_unwanted(&wanted);
 		for (unsigned p = 0; p < LCORE_PORTS && failed == 0; p++)
 			failed = open_port(config, &wanted, p, error, size) ? 0 : wanted.ports[p];
+		if (i > 0)
+			make_transparent(wanted.sockets, service);
 	}
 	if (xdp != NULL)
 		claims_share(&xdp->claims, false);
@@ -285,6 +319,33 @@ kernel_ports_listen(struct local_node *node, const struct config *config,
 		    const struct bind_list *bind, char *error, size_t size)
 {
 	return !node->port->uses_kernel || open_ports(node, config, bind, error, size) == 0;
+}
+
+void
+kernel_ports_follow_service(struct local_node *node, uint64_t now_us)
+{
+	struct kernel_ports *ports = &node->listeners.kernel;
+	if (!node->port->uses_kernel)
+		return;
+	struct service_address used = address_service_figures(node->address_service).address;
+	bool is_due = !service_address_equal(&used, &ports->asked) ||
+		      (atomic_load(&ports->service_fails) && now_us >= ports->ask_at_us);
+	if (is_due && mail_send(node->mailboxes, 0, 1, MAIL_LISTEN_AT_SERVICE, 0, 0)) {
+		ports->asked = used;
+		ports->ask_at_us = now_us + SERVICE_RETRY_US;
+	}
+}
+
+void
+kernel_ports_serve(struct data_lcore *d)
+{
+	struct kernel_ports *ports = &d->node->listeners.kernel;
+	char error[NODE_ERROR_MAX];
+	ports->service = address_service_figures(d->node->address_service).address;
+	bool fails = !kernel_ports_listen(d->node, server_config(d->server), &ports->bind, error,
+					  sizeof(error));
+	if (!atomic_exchange(&ports->service_fails, fails) && fails)
+		notes_add(&d->notes, NOTE_WARNING, "%s", error);
 }
 
 static void

@@ -11,6 +11,7 @@
 #include "app/net/tls/preload.h"
 #include "app/net/tls/tls.h"
 #include "app/node/loop/kernel_ports.h"
+#include "app/sys/process/local_route.h"
 #include "app/sys/threads/ipc/mail.h"
 
 struct call;
@@ -24,8 +25,9 @@ struct listeners {
 	struct tls *tls[MAIL_LCORES_MAX]; /* by lcore; NULL: it has no stack */
 	struct allocator bus_allocator;
 	struct kernel_ports kernel;
-	_Atomic unsigned families;  /* bind_families() */
-	_Atomic uint16_t main_port; /* config_main_port(), for telemetry */
+	_Atomic unsigned families;          /* bind_families() */
+	_Atomic uint16_t main_port;         /* config_main_port(), for telemetry */
+	char refusal[LOCAL_ROUTE_TEXT_MAX]; /* of the last CONFIG SET */
 };
 
 /* Reads the certificates, and opens the ports. The node's stacks must exist. Returns 0, or negative

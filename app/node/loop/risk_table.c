@@ -10,6 +10,7 @@
 #include "app/db/config/set_settings.h"
 #include "app/db/exec/admit/refusal.h"
 #include "app/db/exec/text.h"
+#include "app/net/kernel/shared_address.h"
 #include "app/node/cluster/node_label.h"
 #include "app/node/loop/node.h"
 #include "app/node/service_address/service.h"
@@ -82,6 +83,16 @@ port_down(const struct risk_input *in, struct text *detail)
 	bool restarts = in->node->recovery.health != PORT_WORKS;
 	text_add(detail, restarts ? "it is being restarted" : "it has lost its link");
 	return restarts || (watch->started && !atomic_load(&watch->up));
+}
+
+static bool
+service_address_unusable(const struct risk_input *in, struct text *)
+{
+	struct address_service *service = in->node->address_service;
+	const struct shared_address *shared =
+		service != nullptr ? address_service_kernel(service) : nullptr;
+	return shared != nullptr && (shared->done.trouble[0] != '\0' ||
+				     atomic_load(&in->node->listeners.kernel.service_fails));
 }
 
 static bool
@@ -821,6 +832,10 @@ const struct risk risk_table[] = {
 	{"keeper_missing", RISK_WARNING, keeper_missing, ANY_NODE, 0, "PollisKeeperMissing", 300,
 	 "A node lacks a keeper, so a crash can cost cluster-node-timeout",
 	 "Its log has the reason. Restart the node."},
+	{"service_address_unusable", RISK_WARNING, service_address_unusable, CLUSTER, 2,
+	 "PollisServiceAddressUnusable", 60,
+	 "A machine is not fit for the service address",
+	 "The node's log names the missing right, sysctl or port. It tries again each second."},
 	{"failovers_repeat", RISK_WARNING, failovers_repeat, CLUSTER, 0, "PollisFailoversRepeat", 0,
 	 "A shard keeps changing its primary",
 	 "Look in its nodes' logs for crashes, OOM kills and stalls, and remove their cause. The "

@@ -2,11 +2,13 @@
  * first. */
 #include "app/node/service_address/service.h"
 
+#include <net/if.h>
 #include <stdcountof.h>
 
 #include <rte_malloc.h>
 
 #include "app/db/config/config.h"
+#include "app/net/kernel/shared_address.h"
 #include "app/net/port/port.h"
 #include "app/node/cluster/cluster_node.h"
 #include "app/node/service_address/rounds.h"
@@ -29,6 +31,7 @@ constexpr uint64_t PREDECESSOR_US = 10'000'000;
 /* That is 32,000 clients a second. Faster tickles would overflow the queues of their answers. */
 constexpr unsigned TICKLE_BURST = 16;
 constexpr uint64_t TICKLE_US = 500;
+constexpr unsigned KERNEL_FRAMES = 64; /* that are read in a turn */
 
 struct syn_cursor { /* the noted SYNs of one lcore that are due */
 	uint32_t next, end;
@@ -47,6 +50,9 @@ struct address_service {
 	enum holder_state obeyed;       /* by the stacks and the log */
 	struct service_address address; /* likewise */
 	struct packet_host host;        /* its MAC and that address */
+	bool is_shared;                 /* the kernel has the interface */
+	bool owes_announcement;         /* it waits for the kernel's route */
+	struct shared_address kernel;
 	struct client_tables tables;
 	/* These two have the places of choice.members. */
 	struct client_feed feeds[CHOICE_MEMBERS_MAX];
@@ -70,11 +76,41 @@ struct address_service {
 
 /* ---- frames ---- */
 
+/* Until the kernel has its route, the holder would lose what its frames bring about. */
+static bool
+awaits_route(const struct address_service *s)
+{
+	return s->is_shared && s->holder.state == HOLDER_HOLDING &&
+	       !shared_address_accepts(&s->kernel);
+}
+
+/* The data lcores note no SYNs on a shared interface, so the first one's ring is free. */
+static void
+receive_from_kernel(struct address_service *s)
+{
+	struct service_shared *shared = &s->shared;
+	struct packet syn;
+	for (unsigned i = 0; i < KERNEL_FRAMES && shared->heard_count < SERVICE_HEARD_MAX; i++) {
+		enum shared_input input = shared_address_receive(
+			&s->kernel, &shared->heard[shared->heard_count], &syn);
+		if (input == SHARED_NOTHING)
+			return;
+		if (input == SHARED_HEARD)
+			shared->heard_count++;
+		else if (input == SHARED_SYN && s->holder.state == HOLDER_REFUSING)
+			shared_address_refuse(&s->kernel, &syn);
+		else if (input == SHARED_SYN)
+			service_note_syn(&shared->tables[0].syns, &syn);
+	}
+}
+
 /* client is that of a tickle, and otherwise ADDRESS_NONE. */
 static void
 send_frame(struct address_service *s, const uint8_t *frame, uint16_t len, struct address client)
 {
-	if (len > 0)
+	if (len > 0 && s->is_shared)
+		shared_address_send(&s->kernel, (struct span){frame, len});
+	else if (len > 0)
 		stack_send_service_frame(s->stack, (struct span){frame, len}, client);
 }
 
@@ -120,7 +156,8 @@ tickles_next_at(const struct address_service *s)
 	uint64_t at_us = rounds_next_at(&s->rounds);
 	for (unsigned i = 0; i < s->of.data_lcores; i++)
 		at_us = s->syns[i].next != s->syns[i].end ? 0 : at_us;
-	return greater(at_us, s->tickle_at_us);
+	return awaits_route(s) || s->owes_announcement ? UINT64_MAX
+						       : greater(at_us, s->tickle_at_us);
 }
 
 static void
@@ -178,6 +215,12 @@ obey(struct address_service *s, unsigned actions, const struct service_heard *he
 	uint8_t frame[SERVICE_FRAME_MAX];
 	if (s->obeyed != s->holder.state)
 		atomic_store(&s->shared.mode, modes[s->holder.state]);
+	if (awaits_route(s)) {
+		s->owes_announcement = true;
+		actions &= ~(unsigned)(HOLDER_ANSWER | HOLDER_ANNOUNCE);
+	} else if ((actions & HOLDER_ANNOUNCE) || s->holder.state != HOLDER_HOLDING) {
+		s->owes_announcement = false;
+	}
 	if (actions & HOLDER_ANSWER)
 		send_frame(s, frame, service_write_answer(&s->host, heard, frame), ADDRESS_NONE);
 	if (actions & HOLDER_PROBE)
@@ -227,6 +270,17 @@ follow_choice(struct address_service *s)
 }
 
 static void
+follow_kernel(struct address_service *s)
+{
+	char before[sizeof(s->kernel.done.trouble)];
+	const struct shared_wish wish = {s->address, s->holder.state == HOLDER_HOLDING};
+	memcpy(before, s->kernel.done.trouble, sizeof(before));
+	shared_address_turn(&s->kernel, &wish, s->now_us);
+	if (s->kernel.done.trouble[0] != '\0' && strcmp(before, s->kernel.done.trouble) != 0)
+		log_warning("%s", s->kernel.done.trouble);
+}
+
+static void
 run_holder(struct address_service *s, const struct cluster *c, enum standing standing)
 {
 	bool is_used = service_address_exists(&s->address);
@@ -236,11 +290,20 @@ run_holder(struct address_service *s, const struct cluster *c, enum standing sta
 				     .is_echoed = standing == STANDING_ECHOED,
 				     .is_probed = s->choice.own.choice.is_probed};
 	memcpy(s->host.mac.bytes, s->of.wire->port->mac, MAC_SIZE);
+	if (s->is_shared) {
+		follow_kernel(s);
+		s->host.mac = s->kernel.done.mac;
+		facts.may_speak &= shared_address_hears(&s->kernel);
+		facts.is_echoed &= shared_address_hears(&s->kernel);
+	}
 	facts.mac = s->host.mac;
-	obey(s, holder_run(&s->holder, &facts), nullptr);
+	unsigned actions = holder_run(&s->holder, &facts);
+	obey(s, actions | (s->owes_announcement && facts.may_speak ? HOLDER_ANNOUNCE : 0), nullptr);
 	for (uint32_t i = 0; i < s->shared.heard_count; i++)
 		obey(s, holder_hear(&s->holder, &facts, &s->shared.heard[i]), &s->shared.heard[i]);
 	s->shared.heard_count = 0;
+	if (s->is_shared)
+		follow_kernel(s);
 	bool tickles = s->rounds.count > 0 || s->now_us < s->others_tickle_until_us;
 	if (s->shared.resets_are_free != tickles)
 		atomic_store(&s->shared.resets_are_free, tickles);
@@ -381,6 +444,8 @@ turn(void *service, const struct cluster *c, uint64_t)
 {
 	struct address_service *s = service;
 	const struct service_wish wish = wish_of(s->of.config);
+	if (s->is_shared)
+		receive_from_kernel(s);
 	s->now_us = clock_now_us(s->of.clock);
 	enum standing standing = s->standing(s->owner, c, s->now_us);
 	choice_run(&s->choice, c, &wish, standing == STANDING_LEASED, s->now_us / 1000);
@@ -416,7 +481,8 @@ address_service_next_at(const struct address_service *s)
 bool
 address_service_has_work(const struct address_service *s)
 {
-	return atomic_load(&s->shared.has_news) && s->report_at_us <= s->now_us;
+	return (atomic_load(&s->shared.has_news) && s->report_at_us <= s->now_us) ||
+	       shared_address_has_work(&s->kernel);
 }
 
 struct address_service_figures
@@ -459,6 +525,10 @@ address_service_create(const struct address_service_options *options)
 	struct service_shared *shared = &s->shared;
 	s->of = *options;
 	s->tables = (struct client_tables){shared, options->data_lcores, options->allocator};
+	s->is_shared = options->wire->port->uses_kernel;
+	shared_address_init(&s->kernel,
+			    s->is_shared ? if_nametoindex(options->config->interface) : 0,
+			    &options->config->networks, options->control_idle);
 	shared->wake = wake;
 	shared->owner = options->control_idle;
 	shared->table_size = RTE_ALIGN_CEIL(options->places, SERVICE_WORD_PLACES);
@@ -482,6 +552,12 @@ address_service_shared(struct address_service *s)
 	return &s->shared;
 }
 
+struct shared_address *
+address_service_kernel(struct address_service *s)
+{
+	return s->is_shared ? &s->kernel : nullptr;
+}
+
 void
 address_service_attach(struct address_service *s, struct stack *control_stack,
 		       struct cluster_node *cluster,
@@ -501,6 +577,7 @@ address_service_destroy(struct address_service *s)
 	if (s == nullptr)
 		return;
 	struct service_shared *shared = &s->shared;
+	shared_address_close(&s->kernel);
 	rounds_end(&s->rounds, s->of.allocator);
 	for (unsigned i = 0; i < CHOICE_MEMBERS_MAX; i++) {
 		client_feed_close(&s->feeds[i], &s->tables);

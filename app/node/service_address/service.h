@@ -21,6 +21,7 @@ struct cluster;
 struct cluster_node;
 struct config;
 struct idle;
+struct shared_address;
 struct wire;
 
 struct address_service_options {     /* what they point to must outlive the service */
@@ -59,6 +60,8 @@ enum standing : uint8_t { /* of a node in its shard; see struct holder_facts */
 address_service_create(const struct address_service_options *options);
 /* Returns what stack_config.service points to. */
 struct service_shared *address_service_shared(struct address_service *s);
+/* Returns nullptr if the node has a DPDK port. */
+struct shared_address *address_service_kernel(struct address_service *s);
 /* Call it before the first turn. standing() is asked with a view whose facts are current. */
 void address_service_attach(struct address_service *s, struct stack *control_stack,
 			    struct cluster_node *cluster,

@@ -12,8 +12,8 @@
 #include "app/sys/threads/resolver.h"
 #include "app/sys/threads/socket_address.h"
 
-static struct address
-wildcard(enum address_family family)
+struct address
+bind_wildcard(enum address_family family)
 {
 	return family == ADDRESS_IPV4 ? address_from_ipv4(0) : ADDRESS_NONE;
 }
@@ -23,7 +23,7 @@ static int
 resolve_word(const char *word, struct address *address)
 {
 	enum address_family family = strchr(word, ':') != NULL ? ADDRESS_IPV6 : ADDRESS_IPV4;
-	*address = wildcard(family);
+	*address = bind_wildcard(family);
 	if (strcmp(word, "*") == 0 || strcmp(word, "::*") == 0)
 		return 0;
 	return resolver_ask(word, family, address);
@@ -69,7 +69,8 @@ bind_names(const struct bind_list *list, struct address address)
 bool
 bind_covers(const struct bind_list *list, struct address address)
 {
-	return bind_names(list, address) || bind_names(list, wildcard(address_family(address)));
+	return bind_names(list, address) ||
+	       bind_names(list, bind_wildcard(address_family(address)));
 }
 
 unsigned
@@ -133,6 +134,24 @@ bind_node_has(const struct config *config, struct address address)
 		has = address_equal(address, ip_of(at));
 	freeifaddrs(all);
 	return has;
+}
+
+/* The node's probes would not show that, because the kernel does not hear them. */
+bool
+bind_allows_service(const struct config *config, char *error, size_t size)
+{
+	char text[ADDRESS_TEXT_MAX];
+	for (unsigned family = 0; family < ADDRESS_FAMILIES; family++) {
+		struct address address = config->service_address.of[family];
+		if (address_is_none(address) || !bind_node_has(config, address))
+			continue;
+		snprintf(error, size,
+			 "service-address must be a free address, but this machine has %s: remove "
+			 "it from its interface, or choose another one",
+			 address_text(address, text));
+		return false;
+	}
+	return true;
 }
 
 bool

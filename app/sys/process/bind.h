@@ -20,10 +20,11 @@ struct bind_word {
 };
 
 struct bind_list {
-	struct bind_word words[BIND_WORDS_MAX];
+	struct bind_word words[BIND_WORDS_MAX + ADDRESS_FAMILIES]; /* with the service addresses */
 	unsigned count;
 };
 
+struct address bind_wildcard(enum address_family family);
 /* Returns false, with one line in error, if a word does not resolve. A name may need DNS, for which
  * this waits. */
 bool bind_resolve(const char *words, struct bind_list *list, char *error, size_t size);
@@ -40,6 +41,8 @@ struct address bind_find_unnamed(const struct bind_list *list, const struct netw
 /* Returns whether the address is the node's own, a loopback address, or one of the machine whose
  * kernel the node uses. */
 bool bind_node_has(const struct config *config, struct address address);
+/* Returns false, with one line in error, if an interface of this machine has a service address. */
+bool bind_allows_service(const struct config *config, char *error, size_t size);
 /* Writes a warning if the node would listen nowhere, or not at an address that the list names.
  * On a shared interface it warns only if XDP would carry no client. Otherwise it returns false. */
 bool bind_warning(const struct bind_list *list, const struct config *config, char *text,

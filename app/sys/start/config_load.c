@@ -17,6 +17,7 @@
 #include "app/db/config/ports.h"
 #include "app/db/config/set_settings.h"
 #include "app/sys/process/interface.h"
+#include "app/sys/process/local_route.h"
 #include "app/sys/start/config_path.h"
 #include "app/sys/start/config_users.h"
 #include "app/sys/start/host_check.h"
@@ -322,12 +323,29 @@ take_interface(struct config *config, struct config_files *files, char *error)
 	       report(files, &(struct config_place){0, 0}, NULL, reason, error);
 }
 
-/* This follows take_interface(), which may supply the subnets. */
+static unsigned
+unmet_by_machine(const struct config *config)
+{
+	bool has_needs =
+		config->interface[0] != '\0' && service_address_exists(&config->service_address);
+	return has_needs ? local_route_unmet(config->interface, &config->service_address) : 0;
+}
+
+/* This follows take_interface(), which may supply the subnets. --check leaves the rights to
+ * host_check_service_address(), which knows those of the service. */
 static bool
 check_service_address(const struct config *config, struct config_files *files, char *error)
 {
+	char reason[LOCAL_ROUTE_TEXT_MAX];
 	const struct config_place place = config_place_of(config, "service-address");
 	const char *why = config_refuse_service_address(config);
+	if (why == nullptr && !bind_allows_service(config, reason, sizeof(reason)))
+		why = reason;
+	unsigned unmet = why != nullptr || files->check ? 0 : unmet_by_machine(config);
+	if (unmet != 0) {
+		local_route_explain(unmet, reason, sizeof(reason));
+		why = reason;
+	}
 	return why == nullptr || report(files, &place, nullptr, why, error);
 }
 
@@ -486,6 +504,8 @@ config_check_print(struct acl_catalog commands, int argc, char **argv, config_ch
 		host_probe(&host);
 		host.xdp_is_optional = config.xdp_mode == XDP_MODE_AUTO;
 		files.errors += host_check(&host, config.eal_args, path_of(&config), stdout);
+		files.errors +=
+			host_check_service_address(&host, unmet_by_machine(&config), stdout);
 		loaded = check_more(&config, error, sizeof(error));
 		if (!loaded)
 			printf("%s\n", error);

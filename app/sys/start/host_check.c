@@ -19,6 +19,7 @@
 #include "app/sys/process/dpdk_compat.h"
 #include "app/sys/process/eal_option.h"
 #include "app/sys/process/kernel_file.h"
+#include "app/sys/process/local_route.h"
 #include "app/sys/start/eal_defaults.h"
 #include "app/sys/start/launch.h"
 
@@ -30,7 +31,7 @@
 #define BIT(capability)  (UINT64_C(1) << (capability))
 #define NETWORK          (BIT(CAP_NET_ADMIN) | BIT(CAP_NET_RAW))
 
-enum binding { TAP, AF_PACKET_DRIVER, AF_XDP_DRIVER, INTERFACE, MLX, VFIO, UIO };
+enum binding { TAP, AF_PACKET_DRIVER, AF_XDP_DRIVER, INTERFACE, MLX, VFIO, UIO, SERVICE_ADDRESS };
 
 /* In the order of enum binding. */
 static const struct {
@@ -45,6 +46,7 @@ static const struct {
 	{"an NVIDIA or MANA NIC", NETWORK, NULL},
 	{"vfio-pci", 0, "vfio.conf"},
 	{"a NIC without an IOMMU", BIT(CAP_SYS_ADMIN) | BIT(CAP_DAC_OVERRIDE), "uio.conf"},
+	{"service-address", NETWORK, "service_address.conf"},
 };
 
 static const char *const capability_names[] = {
@@ -174,15 +176,19 @@ print_remedy(const struct check *c, enum binding binding)
 	print_drop_in(c, binding);
 }
 
+static bool
+has_drop_in(const struct check *c, enum binding binding)
+{
+	char path[PATH_SIZE];
+	snprintf(path, sizeof(path), SERVICE_DROP_INS "/%s", bindings[binding].drop_in);
+	return accessible(c, path, F_OK);
+}
+
 /* A drop-in of another name may grant the same, so its absence is only a warning. */
 static void
 check_drop_in(const struct check *c, enum binding binding)
 {
-	char path[PATH_SIZE];
-	if (bindings[binding].drop_in == NULL)
-		return;
-	snprintf(path, sizeof(path), SERVICE_DROP_INS "/%s", bindings[binding].drop_in);
-	if (accessible(c, path, F_OK))
+	if (bindings[binding].drop_in == NULL || has_drop_in(c, binding))
 		return;
 	fprintf(c->out,
 		"warning: the service lacks the rights for %s, unless you have granted them. Run: ",
@@ -417,5 +423,21 @@ host_check(const struct host *host, const char *eal_args, enum host_path path, F
 		fputs("out of memory\n", error_line(&c));
 	}
 	launch_free(&launch);
+	return c.errors;
+}
+
+/* The unit grants the capabilities, and its drop-in sees to the rest before each start. */
+unsigned
+host_check_service_address(const struct host *host, unsigned unmet, FILE *out)
+{
+	char text[LOCAL_ROUTE_TEXT_MAX];
+	struct check c = {.host = host, .out = out};
+	if (host->for_service)
+		unmet &= has_drop_in(&c, SERVICE_ADDRESS) ? 0 : ~(unsigned)NEED_CAPABILITIES;
+	if (unmet == 0)
+		return 0;
+	local_route_explain(unmet, text, sizeof(text));
+	fprintf(error_line(&c), "%s. For the service, run: ", text);
+	print_drop_in(&c, SERVICE_ADDRESS);
 	return c.errors;
 }

@@ -29,3 +29,5 @@ void host_probe(struct host *host);
 /* Prints errors and warnings for a node with these EAL arguments, and returns the number of errors.
  */
 unsigned host_check(const struct host *host, const char *eal_args, enum host_path path, FILE *out);
+/* The same for service-address on a shared interface. unmet is from local_route_unmet(). */
+unsigned host_check_service_address(const struct host *host, unsigned unmet, FILE *out);

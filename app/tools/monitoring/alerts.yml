@@ -320,6 +320,15 @@ groups:
             A node lacks a keeper, so a crash can cost cluster-node-timeout. Its log has the reason.
             Restart the node.
 
+      - alert: PollisServiceAddressUnusable
+        expr: redis_cluster_risk_service_address_unusable{job="pollis"} == 1
+        for: 1m
+        labels: {severity: warning, risk: service_address_unusable}
+        annotations:
+          summary: >-
+            A machine is not fit for the service address. The node's log names the missing right,
+            sysctl or port. It tries again each second.
+
       - alert: PollisFailoversRepeat
         expr: redis_cluster_risk_failovers_repeat{job="pollis"} == 1
         labels: {severity: warning, risk: failovers_repeat}

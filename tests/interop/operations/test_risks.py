@@ -22,6 +22,7 @@ from lab.network import NET
 from lab.node import NODE_IP
 from lab.risk_table import RISKS, WRITERS, rewritten
 from lab.service_address import SERVICE_IP
+from lab.shared import Interfaces
 from lab.tls import EC_KEY, Certificates
 
 MONITORING = f"{ROOT}/app/tools/monitoring"
@@ -374,6 +375,25 @@ def test_a_port_a_disk_and_a_slow_load(tmp_path):
         lab.start(1, ready="the keeper is process")
         lab.shows("loading cluster_down", "primary_down")
         lab.set(1, "key-load-delay", 0)
+        lab.shows()
+
+
+@LONG
+@pytest.mark.timeout(900)
+def test_a_machine_that_loses_a_sysctl_of_the_service_address():
+    def prepare(who):
+        run("ip", "netns", "exec", lab.network.namespace(who).name, f"{ROOT}/app/packaging/systemd/prepare-service-address")
+
+    with Watched(3, ["--replica-set", "shop", *(f"{NET}.{10 + who}:6379" for who in (1, 2, 3))], network=Interfaces) as lab:
+        wait_until(lambda: lab.ask(1, "CLUSTER", "INIT"), "the set is founded", WAIT_S, tolerate=(Refusal,))
+        for who in lab.everybody():
+            prepare(who)
+            lab.set(who, "service-address", SERVICE_IP)
+        lab.shows()
+        run("ip", "netns", "exec", lab.network.namespace(3).name, "sh", "-c", "echo 0 >/proc/sys/net/ipv4/conf/all/arp_ignore")
+        lab.shows("service_address_unusable")
+        assert "sysctl -w net.ipv4.conf.all.arp_ignore=1\n" in lab.log(3)
+        prepare(3)
         lab.shows()
 
 

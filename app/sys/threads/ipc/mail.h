@@ -63,6 +63,7 @@ enum mail_kind {
 	/* Control -> data 1: a login on the bus has failed. a is a struct cluster_words with the
 	 * user and the two ends of the link, which the receiver frees. */
 	MAIL_LOGIN_FAILED,
+	MAIL_LISTEN_AT_SERVICE, /* control -> data 1: kernel_ports_serve() is due */
 };
 
 /* The ring copies these 32 bytes. */

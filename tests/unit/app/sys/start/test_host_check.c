@@ -3,10 +3,12 @@
 #include "app/sys/start/host_check.h"
 
 #include <linux/capability.h>
+#include <stdcountof.h>
 #include <stdlib.h>
 #include <string.h>
 
 #include "app/sys/process/dpdk_compat.h"
+#include "app/sys/process/local_route.h"
 #include "tests/unit/runner.h"
 
 #define BIT(capability) (UINT64_C(1) << (capability))
@@ -122,8 +124,43 @@ START_TEST(each_lack_is_named_with_its_remedy)
 }
 END_TEST
 
+START_TEST(the_drop_in_of_a_service_address_meets_the_needs_of_the_service_only)
+{
+	static const struct {
+		bool for_service, has_drop_in;
+		unsigned unmet;
+		const char *output; /* how it begins; empty: there is none */
+	} cases[] = {
+		{false, false, 0, ""},
+		{true, false, NEED_CAPABILITIES, ""},
+		{true, true, NEED_CAPABILITIES | NEED_TUN | NEED_ARP_IGNORE, ""},
+		{true, false, NEED_CAPABILITIES | NEED_ARP_ANNOUNCE,
+		 "service-address needs these settings: sysctl -w "
+		 "net.ipv4.conf.all.arp_announce=2. For the service, run: install"},
+		{false, true, NEED_NET_RAW | NEED_TUN,
+		 "service-address needs CAP_NET_RAW (run as root or as the service), and access to "
+		 "/dev/net/tun (modprobe tun). "},
+	};
+	for (size_t i = 0; i < countof(cases); i++) {
+		char root[] = "/tmp/test_host_check.XXXXXX", output[2048] = "";
+		ck_assert_ptr_nonnull(mkdtemp(root));
+		if (cases[i].has_drop_in)
+			shell(root, "d=etc/systemd/system/pollis.service.d; mkdir -p $d; "
+				    "touch $d/service_address.conf");
+		const struct host host = {.root = root, .for_service = cases[i].for_service};
+		FILE *out = fmemopen(output, sizeof(output), "w");
+		unsigned errors = host_check_service_address(&host, cases[i].unmet, out);
+		fclose(out);
+		shell(root, "rm -r \"$PWD\"");
+		ck_assert_uint_eq(errors, cases[i].output[0] != '\0');
+		ck_assert_msg(strstr(output, cases[i].output) == output, "%zu: %s", i, output);
+	}
+}
+END_TEST
+
 int
 main(void)
 {
-	return RUN_CASES("host_check", each_lack_is_named_with_its_remedy);
+	return RUN_CASES("host_check", each_lack_is_named_with_its_remedy,
+			 the_drop_in_of_a_service_address_meets_the_needs_of_the_service_only);
 }
