@@ -167,6 +167,23 @@ START_TEST(the_absent_do_not_delay_a_start)
 }
 END_TEST
 
+START_TEST(a_founder_waits_for_one_member_but_may_end_the_use_alone)
+{
+	start();
+	view_remove(h->c, first, h->out);
+	view_remove(h->c, second, h->out);
+	run(OLD, true);
+	ck_assert(uses(NONE, 0, false));
+	first = add_member('a');
+	hear_wish(first, OLD);
+	run(OLD, true);
+	ck_assert(uses(OLD, 1, false));
+	view_remove(h->c, first, h->out);
+	run(NONE, true);
+	ck_assert(uses(NONE, 2, false));
+}
+END_TEST
+
 START_TEST(a_member_whose_status_arrives_is_not_absent)
 {
 	start();
@@ -334,6 +351,9 @@ START_TEST(messages_use_only_a_link_that_a_pollis_member_has_bound)
 	ck_assert(!tells(first));
 	n->kind = PEER_PLAIN;
 	ck_assert(tells(first));
+	/* A link stays bound, so a later PONG that has to wait does not end its reports. */
+	n->pong_pending = true;
+	ck_assert_uint_eq(choice_link(&choice, h->c, place(first)), n->in);
 	view_set_in(h->c, second, 0);
 	ck_assert(!tells(second));
 	ck_assert_uint_eq(choice_link(&choice, h->c, CHOICE_MEMBERS_MAX - 1), 0);
@@ -377,6 +397,7 @@ main(void)
 {
 	return RUN_CASES("address_choice", use_begins_when_all_running_members_have_the_wish,
 			 both_ports_and_both_families_must_match, the_absent_do_not_delay_a_start,
+			 a_founder_waits_for_one_member_but_may_end_the_use_alone,
 			 a_member_whose_status_arrives_is_not_absent,
 			 use_changes_or_ends_only_when_all_agree,
 			 a_member_that_is_down_delays_a_change_or_an_end,

@@ -146,6 +146,21 @@ START_TEST(a_holder_is_silent_without_its_lease_and_announces_when_that_returns)
 }
 END_TEST
 
+START_TEST(echoes_let_a_holder_answer_but_not_announce_or_defend)
+{
+	settle();
+	facts.may_speak = false;
+	facts.is_echoed = true;
+	ck_assert_uint_eq(run(SECOND), 0);
+	ck_assert_uint_eq(hear(SERVICE_QUESTION, LOWER), HOLDER_ANSWER);
+	ck_assert_uint_eq(hear(SERVICE_CLAIM, LOWER), ENDS);
+	/* Nor do they let it take the address again. */
+	ck_assert_uint_eq(run(60 * SECOND), 0);
+	ck_assert_uint_eq(hear(SERVICE_QUESTION, LOWER), 0);
+	ck_assert_int_eq(h.state, HOLDER_STANDBY);
+}
+END_TEST
+
 /* ---- Repeat and defend ---- */
 
 START_TEST(announcements_slow_down_to_one_a_second)
@@ -278,6 +293,25 @@ START_TEST(probes_begin_again_after_a_lapse_of_the_lease)
 }
 END_TEST
 
+START_TEST(probes_only_pause_while_there_are_echoes)
+{
+	for (unsigned is_answered = 0; is_answered < 2; is_answered++) {
+		reach(HOLDER_PROBING);
+		for (unsigned i = 0; i < 3; i++)
+			expect_after(250 * MS, HOLDER_PROBE);
+		facts.may_speak = false;
+		facts.is_echoed = true;
+		ck_assert_uint_eq(run(SECOND), 0);
+		ck_assert_int_eq(h.state, HOLDER_PROBING);
+		hear(is_answered ? SERVICE_CLAIM : SERVICE_QUESTION, HIGHER);
+		facts.may_speak = true;
+		facts.is_echoed = false;
+		ck_assert_uint_eq(run(250 * MS), is_answered ? 0 : TAKES | HOLDER_NOTE_PROBED);
+		ck_assert_int_eq(h.state, is_answered ? HOLDER_CONFLICT : HOLDER_HOLDING);
+	}
+}
+END_TEST
+
 START_TEST(a_conflict_outlasts_the_lease_but_not_the_role)
 {
 	reach(HOLDER_CONFLICT);
@@ -379,6 +413,7 @@ START_TEST(the_rules_hold_for_random_events)
 			if (prng_below(&prng, 8) == 0) {
 				facts.is_primary = prng_below(&prng, 3) != 0;
 				facts.may_speak = facts.is_primary && prng_below(&prng, 3) != 0;
+				facts.is_echoed = !facts.may_speak && turn % 2 == 0;
 			}
 			enum holder_state before = h.state;
 			check_step(before, run(prng_below(&prng, 500 * MS)));
@@ -401,6 +436,7 @@ main(void)
 			 a_winner_says_nothing_until_it_has_its_lease,
 			 a_winner_takes_a_probed_address_at_once, only_a_holder_answers,
 			 a_holder_is_silent_without_its_lease_and_announces_when_that_returns,
+			 echoes_let_a_holder_answer_but_not_announce_or_defend,
 			 announcements_slow_down_to_one_a_second,
 			 a_claim_gets_an_announcement_but_at_most_each_50_ms,
 			 a_claim_does_not_delay_the_first_announcements,
@@ -410,6 +446,7 @@ main(void)
 			 claims_between_attempts_do_not_delay_the_next,
 			 of_two_that_probe_the_lower_mac_goes_on,
 			 probes_begin_again_after_a_lapse_of_the_lease,
+			 probes_only_pause_while_there_are_echoes,
 			 a_conflict_outlasts_the_lease_but_not_the_role,
 			 without_a_successor_clients_are_reset_after_1_s,
 			 a_node_that_may_not_speak_gives_way_to_a_claim,

@@ -73,6 +73,7 @@ static void
 expect_report(const struct service_report *want)
 {
 	ck_assert(report.is_first == want->is_first);
+	ck_assert(report.lacks_clients == want->lacks_clients);
 	ck_assert_uint_eq(report.count, want->count);
 	for (uint32_t i = 0; i < want->count; i++) {
 		const struct service_change *a = &report.changes[i], *b = &want->changes[i];
@@ -108,7 +109,11 @@ START_TEST(a_report_has_fixed_bytes)
 	ck_assert(span_equal(service_encode_report(&want, at), report_payload));
 	ck_assert_int_eq(decode(report_payload), SERVICE_REPORT);
 	expect_report(&want);
-	want.is_first = false;
+	want.lacks_clients = true;
+	ck_assert_uint_eq(service_encode_report(&want, at).at[0], 4);
+	ck_assert_int_eq(decode_changed(report_payload, 0, "\4", 1), SERVICE_REPORT);
+	expect_report(&want);
+	want.is_first = want.lacks_clients = false;
 	ck_assert_uint_eq(service_encode_report(&want, at).at[0], 2);
 	ck_assert_int_eq(decode_changed(report_payload, 0, "\2", 1), SERVICE_REPORT);
 	expect_report(&want);
@@ -157,7 +162,9 @@ START_TEST(random_reports_of_every_size_survive_a_round_trip)
 	struct prng prng;
 	prng_seed(&prng, 2);
 	for (uint32_t count = 0; count <= SERVICE_CHANGES_MAX; count++) {
-		struct service_report sent = {prng_below(&prng, 2) == 0, count};
+		struct service_report sent = {.is_first = count % 3 != 0,
+					      .lacks_clients = count % 3 == 2,
+					      .count = count};
 		uint8_t at[SERVICE_PAYLOAD_MAX];
 		for (uint32_t i = 0; i < count; i++) {
 			struct service_client *client = &sent.changes[i].client;
@@ -201,7 +208,7 @@ START_TEST(other_forms_are_malformed)
 		ck_assert_int_eq(decode_changed(status_payload, 0, &form, 1),
 				 form == 1 ? SERVICE_STATUS : SERVICE_MALFORMED);
 		ck_assert_int_eq(decode_changed(report_payload, 0, &form, 1),
-				 form == 2 || form == 3 ? SERVICE_REPORT : SERVICE_MALFORMED);
+				 form >= 2 && form <= 4 ? SERVICE_REPORT : SERVICE_MALFORMED);
 	}
 }
 END_TEST

@@ -308,8 +308,8 @@ START_TEST(a_segment_says_to_which_of_our_addresses_it_came)
 		ck_assert_int_eq(parse(US, syn_to(service_of(US, family), false), &served),
 				 PACKET_TCP);
 		/* Flows are compared and hashed as bytes. */
-		ck_assert_uint_eq(packet_flow_of(&own).at_service, 0);
-		ck_assert_uint_eq(packet_flow_of(&served).at_service, 1);
+		ck_assert_uint_eq(own.flow.at_service, 0);
+		ck_assert_uint_eq(served.flow.at_service, 1);
 
 		const struct service_client client = service_client_of(&served);
 		ck_assert(address_equal(client.address, address_of(PEER, family)));

@@ -121,13 +121,14 @@ collect(void)
 static bool
 send_report(unsigned member)
 {
-	struct service_report sent;
+	struct service_report sent = {.lacks_clients = true}; /* as an earlier one may leave it */
 	struct service_status status;
 	uint8_t payload[SERVICE_PAYLOAD_MAX];
 	if (!feeds[member].lags || !client_feed_next(&feeds[member], &tables, &sent))
 		return false;
 	ck_assert_int_eq(service_decode(service_encode_report(&sent, payload), &status, &report),
 			 SERVICE_REPORT);
+	ck_assert(!report.lacks_clients);
 	client_copy_apply(&copies[member], &report, &allocator);
 	return true;
 }
