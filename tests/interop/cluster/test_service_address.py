@@ -79,7 +79,7 @@ def ping(ip, data):
 # ---- faults ----
 
 @pytest.mark.shapes("three")
-@pytest.mark.parametrize("how", FAULTS)
+@pytest.mark.parametrize("how", ["kill", "freeze", "handover", pytest.param("cut", marks=pytest.mark.long)])
 @repeated_if_paused
 def test_waiting_connections_of_both_families_end_and_the_address_serves_again(how):
     with ServiceSet(**BOTH) as lab:
@@ -100,7 +100,7 @@ def test_the_address_follows_one_fault_after_another_and_a_former_holder_never_c
                 assert {claim.mac for claim in capture.claims(lab.ips[0])} == {lab.mac(winner)}, how
 
 
-@pytest.mark.parametrize("how", ["freeze", *(pytest.param(how, marks=pytest.mark.long) for how in ("kill", "cut", "handover"))])
+@pytest.mark.parametrize("how", ["cut", *(pytest.param(how, marks=pytest.mark.long) for how in ("kill", "freeze", "handover"))])
 @repeated_if_paused
 def test_with_tls(tmp_path, how):
     certificates = Certificates(tmp_path)

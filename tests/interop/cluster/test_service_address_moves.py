@@ -39,7 +39,7 @@ def await_pause(lab, holder):
                WAIT_S)
 
 
-@pytest.mark.parametrize("how", [*MOVES[:2], *(pytest.param(how, marks=pytest.mark.long) for how in MOVES[2:])])
+@pytest.mark.parametrize("how", [MOVES[0], *(pytest.param(how, marks=pytest.mark.long) for how in MOVES[1:])])
 @repeated_if_paused
 def test_the_holder_waits_for_a_late_reader_of_a_write_but_not_of_a_read(how):
     """A write that comes during that wait is answered with -LOADING, and is not applied."""
