@@ -103,8 +103,9 @@ def install() -> None:
             shutil.copy(source, path)
     os.symlink("/usr/share/pollis/pollis_backup/pollis-backup", f"{COPY}/usr/bin/pollis-backup")
     os.symlink("/usr/share/pollis/monitoring/pollis-status", f"{COPY}/usr/bin/pollis-status")
-    unit = pathlib.Path(f"{COPY}/usr/lib/systemd/system/pollis.service")
-    unit.write_text(unit.read_text().replace("/usr/local/", "/usr/"))
+    for name in ("lib/systemd/system/pollis.service", "share/pollis/systemd/service_address.conf"):
+        unit = pathlib.Path(COPY, "usr", name)
+        unit.write_text(unit.read_text().replace("/usr/local/", "/usr/"))
     os.makedirs(f"{COPY}/etc/pollis", exist_ok=True)
     shutil.copy(f"{ROOT}/app/packaging/pollis.conf", f"{COPY}/etc/pollis")
     run("chroot", COPY, "sh", "-s", "configure",
