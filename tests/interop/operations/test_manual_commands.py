@@ -213,6 +213,17 @@ def test_one_shard():
         assert "Service address 192.0.2.101: held by " in desk.run("pollis-status 192.0.2.101 || true")
 
 
+def test_the_sysctls_of_a_service_address():
+    directives, *_ = blocks("start/one-shard.md", "Setting up three machines")
+    (sysctls,) = blocks("operate/network.md", "A service address")
+    with Machines(1) as (machine,):
+        machine.append(CONFIG, directives)
+        machine.run("sysctl -w net.ipv4.conf.{all,eth0}.arp_{ignore,announce}=0")
+        assert "arp_ignore" in machine.run(f"pollis --check {CONFIG} || true")
+        machine.run(sysctls)
+        assert machine.run(f"pollis --check {CONFIG}").endswith("The node would start.")
+
+
 @contextlib.contextmanager
 def writing_at(machine):
     """Yields a function that returns the last acknowledged value of a counter. The writes end at the first error."""
