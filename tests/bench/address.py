@@ -61,6 +61,7 @@ AIM_MS, AIM_RATE = 100, 0.8
 HANG_S, START_S = 8, 60
 QUIET_S = 0.6  # before a fault. Linux answers one tickle of a socket in 500 ms
 WRITE_S, PUBLISH_S, LOOK_S = 0.001, 0.002, 0.6
+PUBLISH_AGAIN_TURNS = 10
 CLIENTS, CONNECTIONS = (1, 50), 4000  # of one run of valkey-benchmark
 SERVER = "server"
 
@@ -100,6 +101,7 @@ class Prober(failover_probe.Punctual):
         self.links: dict[tuple[str, int], Connection | None] = dict.fromkeys(addresses)
         self.clients = list(clients.values())
         self.primary: Connection | None = None
+        self.turns = itertools.count()
         self.written_s = 0.0  # Unix time
         self.awaited: dict[Writer, int] = {}  # a client works when it has printed this value, or a higher one
 
@@ -126,10 +128,12 @@ class Prober(failover_probe.Punctual):
                 client.wake()
 
     def publish(self, primary: Connection) -> None:
-        """A message counts if the primary has a subscriber. A former primary may pass on others."""
-        messages = {client: next(numbers) for client in self.clients if client not in self.awaited}
+        """A message counts if the primary has a subscriber. A former primary may pass on others.
+        More follow at a lower rate, because redis-py subscribes again just before it raises an error."""
+        is_for_all = next(self.turns) % PUBLISH_AGAIN_TURNS == 0
+        messages = {client: next(numbers) for client in self.clients if client.kind == "subscribed" and (is_for_all or client not in self.awaited)}
         primary.send(*(("PUBLISH", client.label, n) for client, n in messages.items()))
-        self.awaited.update({client: n for client, n in messages.items() if primary.receive() == 1})
+        self.awaited = {client: n for client, n in messages.items() if primary.receive() == 1} | self.awaited
 
     def turn(self) -> None:
         try:
