@@ -225,20 +225,20 @@ def failover(text: str) -> Section:
                             f"{peer} with a node timeout of 500 ms: {theirs}"]])
 
 
-def sentinel(text: str) -> Section:
-    def cell(library: str, fault: str, way: str, column: int) -> str:
-        gaps = (rows_of(rf"^{fault}, {way}, timeouts: {timeouts}\n(?:.+\n)*?{library} +(.*)", text)[0][1].split()[column]
-                for timeouts in ("default", "connect" if fault == "kill" else "both"))
-        return " / ".join("–" if ms == "hangs" else f"{int(ms) / 1000:.2f}" for ms in gaps)
+def address(text: str) -> Section:
+    def cell(name: str, table: str) -> str:
+        row = re.search(rf"^{table}\n(?:.+\n)*?{name} +(\S+)", text, re.M)
+        return "" if row is None else "–" if row[1] == "hangs" else f"{int(row[1]):,}"
 
-    rows_of(r"^(ok|NOT MET): ", text)
-    kernel, taps, haproxy = "kernel, by sentinel", "taps, by sentinel", "taps, by haproxy"
-    columns = {"`kill -9`: kernel sockets": ("kill", kernel, 0), "taps": ("kill", taps, 0),
-               "taps, HAProxy": ("kill", haproxy, 0), "Valkey 9.1": ("kill", taps, 3),
-               "Frozen host: taps": ("frozen", taps, 0), "with HAProxy": ("frozen", haproxy, 0), "Valkey": ("frozen", taps, 3)}
-    return Section([["Gap in s", *columns],
-                    *([library, *(cell(library, *column) for column in columns.values())]
-                      for library in ("redis-py", "ioredis", "node-redis", "go-redis", "redis-rb", "redis-client"))])
+    columns = {"`kill -9`": "Pollis, kill", "Frozen host": "Pollis, freeze", "Lost link": "Pollis, cut", "Handover": "Pollis, handover",
+               "Valkey: `kill -9`": "Valkey, kill", "Valkey: frozen": "Valkey, freeze"}
+    for line in (*columns.values(), "(ok|NOT MET): "):
+        rows_of(f"^{line}", text)
+    versions = dict(library.split() for library in field("libraries", text).split(", "))
+    titles = {"server": "The server", **{name: f"{name} {version}" for name, version in versions.items()},
+              "redis-py-url": f"redis-py {versions['redis-py-url']}, `from_url()`", "redis-py": "redis-py, `Redis()`"}
+    return Section([["Gap in ms", *columns],
+                    *([title, *(cell(name, table) for table in columns.values())] for name, title in titles.items())])
 
 
 def incident(text: str) -> Section:
@@ -287,7 +287,8 @@ BENCHMARKS = {
     "lossless": Benchmark("lossless.txt", lossless, "scripts/bench lossless"),
     "job-rate": Benchmark("job-rate.txt", job_rate, "scripts/bench job-rate"),
     "failover": Benchmark("quick-failover.txt", failover, "scripts/bench quick-failover"),
-    "sentinel": Benchmark("sentinel.txt", sentinel, "scripts/bench sentinel --brief --rounds 3"),
+    "address": Benchmark("address.txt", address, "scripts/bench address"),
+    "sentinel": Benchmark("sentinel.txt", linked(r"^(ok|NOT MET): "), "scripts/bench sentinel --brief --rounds 3"),
     "incident": Benchmark("incident.txt", incident, "scripts/bench incident --servers pollis valkey-9.1 --data strings"),
     "large": Benchmark("large.txt", linked(r"^set-c16-p1-100000B-card "),
                        "scripts/bench --seconds 0.5 --only 100000B$,100000B-card"),
