@@ -388,13 +388,15 @@ send_reports(struct address_service *s, const struct cluster *c)
 		atomic_store(&s->shared.has_news, false);
 		changed = client_feeds_collect(s->feeds, countof(s->feeds), &s->tables);
 	}
-	bool lags = false;
+	bool lags = false, is_full = false;
 	for (struct client_feed *feed = s->feeds; feed < s->feeds + countof(s->feeds); feed++) {
-		if (feed->lags && c->facts->link_has_delivered(c->facts->link_owner, feed->link))
+		if (feed->lags && c->facts->link_has_delivered(c->facts->link_owner, feed->link)) {
 			send_report(s, (unsigned)(feed - s->feeds));
+			is_full |= feed->lags;
+		}
 		lags |= feed->lags;
 	}
-	bool backs_off = s->reports_wait && !lags;
+	bool backs_off = s->reports_wait && !is_full;
 	s->report_pause_us =
 		backs_off ? sooner(2 * s->report_pause_us, REPORT_US_MAX) : REPORT_US_MIN;
 	s->reports_wait = changed || lags;
