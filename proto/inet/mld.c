@@ -36,8 +36,9 @@ mld_groups(const struct packet_host *host, struct address groups[MLD_GROUPS_MAX]
 {
 	const struct address own[MLD_GROUPS_MAX] = {host->ipv6, ipv6_link_local(host->mac.bytes),
 						    host->service_ipv6};
-	unsigned count = 0;
-	for (unsigned i = 0; i < MLD_GROUPS_MAX && !address_is_none(own[i]); i++) {
+	unsigned count = 1;
+	groups[0] = ipv6_solicited_node(own[0]);
+	for (unsigned i = 1; i < MLD_GROUPS_MAX && !address_is_none(own[i]); i++) {
 		groups[count] = ipv6_solicited_node(own[i]);
 		count += !is_among(groups[count], groups, count);
 	}

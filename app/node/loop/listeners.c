@@ -339,18 +339,18 @@ apply_change(struct data_lcore *d, const struct session *session, const struct c
 	return NULL;
 }
 
-/* Returns nullptr, or the reply to CONFIG SET. */
-static const char *
-refuse_service_address(struct listeners *l, const struct config *from, const struct config *to)
+/* With true, l->refusal has the reply to CONFIG SET. */
+static bool
+refuses_service_address(struct listeners *l, const struct config *from, const struct config *to)
 {
 	if (to->interface[0] == '\0' || !service_address_exists(&to->service_address) ||
 	    service_address_equal(&from->service_address, &to->service_address))
-		return nullptr;
+		return false;
 	if (!bind_allows_service(to, l->refusal, sizeof(l->refusal)))
-		return l->refusal;
+		return true;
 	unsigned unmet = local_route_unmet(to->interface, &to->service_address);
 	local_route_explain(unmet, l->refusal, sizeof(l->refusal));
-	return unmet != 0 ? l->refusal : nullptr;
+	return unmet != 0;
 }
 
 const char *
@@ -358,9 +358,10 @@ listeners_reconfigure(void *data_lcore, const struct call *call, const struct co
 		      unsigned steps)
 {
 	struct data_lcore *d = data_lcore;
-	const char *why =
-		refuse_service_address(&d->node->listeners, server_config(d->server), changed);
-	if (why == nullptr && (steps & (APPLY_LISTENERS | APPLY_TLS)))
+	if (refuses_service_address(&d->node->listeners, server_config(d->server), changed))
+		return d->node->listeners.refusal;
+	const char *why = nullptr;
+	if (steps & (APPLY_LISTENERS | APPLY_TLS))
 		why = apply_change(d, call->session, changed, steps);
 	if (why == nullptr)
 		warn_of_tuning(d, server_config(d->server), changed);

@@ -55,10 +55,6 @@ static struct {
 	int task;
 } watch;
 
-#define FOR_EACH_WAITER(w)                                                                         \
-	for (struct address_waiter *w = watch.waiters; w < watch.waiters + countof(watch.waiters); \
-	     w++)
-
 /* A host stays alive for a while after a crash, until its keeper has reset the clients. */
 static bool
 runs(const struct host *host)
@@ -86,9 +82,10 @@ figures_of(unsigned member)
 static void
 excuse_successor(void)
 {
-	FOR_EACH_WAITER(w)
-	if (w->fate == MUST_END)
-		w->fate = SUCCESSOR_FAILED;
+	for (struct address_waiter *w = watch.waiters; w < watch.waiters + countof(watch.waiters);
+	     w++)
+		if (w->fate == MUST_END)
+			w->fate = SUCCESSOR_FAILED;
 }
 
 static enum fate
@@ -112,8 +109,8 @@ begin_tenure(const struct host *host)
 	watch.boot = host->boots;
 	watch.since_us = scheduler_now_us();
 	excuse_successor();
-	FOR_EACH_WAITER(w)
-	{
+	for (struct address_waiter *w = watch.waiters; w < watch.waiters + countof(watch.waiters);
+	     w++) {
 		w->has_lost_frame = false;
 		if (w->fate == WAITS)
 			w->fate = fate_under(w, host->id);
@@ -168,8 +165,9 @@ watch_frame(void *, unsigned from, unsigned to, struct span frame, bool is_lost)
 	if (!is_lost)
 		return;
 	const uint8_t *port = frame.at + ETHER_SIZE + IP_SIZE + (to == CLIENT_HOST ? 2 : 0);
-	FOR_EACH_WAITER(w)
-	w->has_lost_frame |= is_arp || load_be16(port) == w->caller.port;
+	for (struct address_waiter *w = watch.waiters; w < watch.waiters + countof(watch.waiters);
+	     w++)
+		w->has_lost_frame |= is_arp || load_be16(port) == w->caller.port;
 }
 
 static bool
@@ -188,8 +186,8 @@ static void
 watch_waiters(void *)
 {
 	for (;; scheduler_sleep(LOOK_US))
-		FOR_EACH_WAITER(w)
-		{
+		for (struct address_waiter *w = watch.waiters;
+		     w < watch.waiters + countof(watch.waiters); w++) {
 			uint64_t us = scheduler_now_us() - watch.since_us;
 			if (w->fate == MUST_END && holder_has_fault())
 				excuse_successor();
@@ -258,8 +256,8 @@ static bool
 gather_waiters(void)
 {
 	bool all = true;
-	FOR_EACH_WAITER(w)
-	{
+	for (struct address_waiter *w = watch.waiters; w < watch.waiters + countof(watch.waiters);
+	     w++) {
 		all &= w->fate == WAITS;
 		if (w->fate > MUST_END && scheduler_now_us() > watch.since_us + SOON_US) {
 			env_say("---- the waiter on port %u gives up", w->caller.port);
@@ -332,9 +330,10 @@ address_await(struct episode *e, const char *after)
 		} else if (!gather_waiters() || !has_one_holder(e->p)) {
 			counts = (struct counts){};
 		} else if (all_know_clients(&counts)) {
-			FOR_EACH_WAITER(w)
-			for (unsigned i = 0; i < e->shard->members; i++)
-				w->known_to[i] = e->shard->hosts[i].boots;
+			for (struct address_waiter *w = watch.waiters;
+			     w < watch.waiters + countof(watch.waiters); w++)
+				for (unsigned i = 0; i < e->shard->members; i++)
+					w->known_to[i] = e->shard->hosts[i].boots;
 			return true;
 		}
 	}
@@ -349,8 +348,8 @@ address_start(struct shard *s, struct address_totals *totals)
 	watch = (typeof(watch)){.shard = s, .totals = totals, .holder = NOBODY};
 	net_tap(watch_frame, nullptr);
 	watch.task = scheduler_start(watch_waiters, nullptr);
-	FOR_EACH_WAITER(w)
-	{
+	for (struct address_waiter *w = watch.waiters; w < watch.waiters + countof(watch.waiters);
+	     w++) {
 		w->command = commands[watch.running++ % countof(commands)];
 		w->caller.task = scheduler_start(run_waiter, w);
 	}
@@ -361,8 +360,9 @@ address_stop(void)
 {
 	watch.stopping = true;
 	scheduler_stop(watch.task);
-	FOR_EACH_WAITER(w)
-	scheduler_wake(w->caller.task, scheduler_now_us());
+	for (struct address_waiter *w = watch.waiters; w < watch.waiters + countof(watch.waiters);
+	     w++)
+		scheduler_wake(w->caller.task, scheduler_now_us());
 	while (watch.running > 0)
 		scheduler_sleep(LOOK_US);
 	net_tap(nullptr, nullptr);
