@@ -55,12 +55,13 @@ def change_all(call, chosen):
     initial, refused = settings(call), manual_table("Refused values")
     assert [name for name, value in chosen.items() if not changes(call, name, [value])] == []
     settable = [name for name in table_names()
-                if name in initial and name not in (*chosen, *refused, *NEED_A_CLUSTER, "replica-set")
+                if name in initial and name not in (*chosen, *refused, *NEED_A_CLUSTER, "replica-set", "service-address")
                 and "immutable" not in str(call("CONFIG", "SET", name, initial[name]))]
     assert [name for name in settable if not changes(call, name, guesses(call, name, initial[name]))
             ] == [], "no other value was found for these: add one to chosen_values()"
     assert all("needs cluster-enabled" in call("CONFIG", "SET", name, "yes") for name in NEED_A_CLUSTER)
     assert "only the addresses" in call("CONFIG", "SET", "replica-set", "shop a:1 b:1 c:1")
+    assert "replica-set" in call("CONFIG", "SET", "service-address", "10.1.2.3")
     return [*chosen, *settable]
 
 

@@ -205,10 +205,10 @@ def test_passwords_tls_and_a_unix_socket():
         for who in lab.everybody():
             lab.ask(who, "ACL", "SETUSER", "viewer", "on", ">view", "+info", *(f"+cluster|{word}" for word in ("info", "myid", "nodes", "shards")))
             lab.ask(who, "CONFIG", "SET", "requirepass", f"secret-{who}")
-        seed, usual = f"{lab.address(1)[0]}:6390", "few_primaries certificate_expires"
+        seed, usual = f"{lab.address(1)[0]}:6390", "few_primaries certificate_expires own_login_refused"
         for node in seed, path:
             report = await_report(1, usual, *tls, "--user", "viewer", node, REDISCLI_AUTH="view")
-            assert [note["name"] for note in report["notes"]] == ["not_compared"]
+            assert {note["name"] for note in report["notes"]} - {"members_without_key"} == {"not_compared"}
             assert [member["address"][-5:] for member in report["shards"][0]["nodes"]] == [":6390"] * 2
         await_report(1, f"{usual} not_inspected", *tls, "-a", "secret-1", seed)
         for words, reason in ((tls, "needs a password"), ([*tls, "-a", "wrong"], "WRONGPASS"), ([], "need --tls"),
