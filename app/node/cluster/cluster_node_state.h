@@ -82,7 +82,8 @@ struct cluster_node {
 	uint64_t quiesce_asked, quiesce_answered;
 	/* Writes are paused once pause_quiesce is answered, and their replies have arrived. */
 	uint64_t pause_began_ms, pause_until_ms, pause_quiesce;
-	bool paused_seen; /* a step knows that writes are paused */
+	bool pause_needs_round; /* one more quiesce is to follow pause_quiesce */
+	bool paused_seen;       /* a step knows that writes are paused */
 	bool begun;
 	bool tls_cluster, tls_replication; /* as effects_follow_tls() saw them last */
 	uint32_t followed; /* the primary that the data lcores were last told of, or NODE_NONE */
@@ -154,6 +155,9 @@ void effects_begin(struct cluster_node *node);
 void effects_follow_tls(struct cluster_node *node);
 /* Tells the data lcores our primary's address only while knock_holds() is false. */
 void effects_follow_knock(struct cluster_node *node);
+/* In its last turn before a pause, a data lcore may have answered another one's blocked client.
+ * At a service address that reply must count as unreceived, so the pause needs a second quiesce. */
+void effects_follow_pause(struct cluster_node *node);
 /* Carries out the deferred effects that waited for the save with this number. */
 void effects_release(struct cluster_node *node, uint64_t number);
 /*

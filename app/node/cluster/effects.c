@@ -86,6 +86,16 @@ pause_writes(struct cluster_node *node, uint64_t until_ms)
 		return;
 	effects_ask_quiesce(node);
 	node->pause_quiesce = node->quiesce_asked;
+	node->pause_needs_round = node->of.service.on_message != NULL;
+}
+
+void
+effects_follow_pause(struct cluster_node *node)
+{
+	if (!node->pause_needs_round || node->quiesce_answered < node->pause_quiesce)
+		return;
+	node->pause_needs_round = false;
+	node->pause_quiesce = effects_ask_quiesce(node);
 }
 
 void

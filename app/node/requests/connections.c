@@ -19,6 +19,7 @@
 #include "app/node/requests/park.h"
 #include "app/node/requests/places.h"
 #include "app/node/requests/queues.h"
+#include "app/node/requests/receipts.h"
 #include "proto/base/assert.h"
 #include "proto/base/compiler.h"
 #include "proto/base/elapsed.h"
@@ -153,6 +154,8 @@ open_client(struct serve *serve, struct conn *conn, uint64_t now_us)
 		return false;
 	}
 	conn_head(conn)->user = client;
+	if (conn_is_at_service(conn))
+		receipts_begin(serve);
 	certificate_user_authenticate(server, &client->session, conn);
 	if (config->lcore_port != 0 && !session_is_local(&client->session) &&
 	    conn_head(conn)->local_port != config->port)

@@ -10,11 +10,13 @@
 #pragma once
 #include "app/node/requests/serve.h"
 
+/* The lcore has accepted a client at the service address. */
+void receipts_begin(struct serve *serve);
 /* The client is at the service address, and the reply to a write of it is held (cork.h). */
 void receipts_expect(struct serve *serve, struct client *client);
 /* Its held output has got a fence, and so is in its connection. */
 void receipts_mark(struct client *client);
 void receipts_forget(struct serve *serve, struct client *client); /* the client is closed */
-/* Call these while serve->receipts.are_due is set. */
+/* Call these while serve->receipts.are_kept is set. */
 void receipts_turn(struct serve *serve, uint64_t now_us);
 uint64_t receipts_next_at(const struct serve *serve);

@@ -158,7 +158,7 @@ serve_settle(struct serve *serve, uint64_t now_us)
 	if (!queue_is_empty(serve, QUEUE_BARRIER))
 		serve_refuse_acting(serve);
 	serve_acted(serve, now_us);
-	if (serve->receipts.are_due)
+	if (serve->receipts.are_kept)
 		receipts_turn(serve, now_us);
 	serve_post_waiting(serve);
 	messages_reclaim(&serve->messages);
@@ -193,7 +193,7 @@ serve_next_at(const struct serve *serve)
 		at = sooner(at, serve_pause_next_at(serve));
 	if (server_config(server)->client_output_soft != 0)
 		at = sooner(at, serve->limits_at_us);
-	if (serve->receipts.are_due)
+	if (serve->receipts.are_kept)
 		at = sooner(at, receipts_next_at(serve));
 	if (serve->messages.holding != 0)
 		at = sooner(at, server_now_us(server) + SERVE_POLL_US);

@@ -5,7 +5,8 @@
  *
  * A place in a report is index * lcores + lcore. Reports use the bus, and not the replication
  * stream, which files and stock replicas get too. A client that connects in a lost host's last
- * milliseconds is in no copy.
+ * milliseconds is in no copy. On a shared interface that can be 50 ms, since a report waits for the
+ * ACK of the one before.
  */
 #pragma once
 #include <stdint.h>

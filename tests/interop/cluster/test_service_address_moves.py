@@ -108,6 +108,25 @@ def test_a_client_that_never_reads_delays_a_move_by_four_seconds(how):
             popper.receive()
 
 
+@pytest.mark.long
+@pytest.mark.parametrize("how", MOVES[:2])
+@repeated_if_paused
+def test_a_reply_that_is_made_during_the_wait_does_not_prolong_it(how):
+    """The lease is shorter than the wait, and the reply to BRPOP needs one."""
+    with ServiceSet("--cluster-shard-timeout", "400") as lab, lab.connect() as popper, lab.connect() as poller:
+        holder, *replicas = lab.roles()
+        popper.call("RPUSH", "jobs", LARGE)
+        popper.send(("LPOP", "jobs"))
+        wait_until(lambda: lab.ask(holder, "LLEN", "jobs") == 0, "the element is taken")
+        poller.send(("BRPOP", "none", 1))
+        with moving(lab, how, holder, replicas[0]):
+            await_pause(lab, holder)
+            assert poller.receive() == []
+            assert lab.holds(holder)
+            assert popper.receive() == LARGE
+            lab.await_holder(*replicas)
+
+
 class Writer(Background):
     """Appends 0, 1, 2 and so on to its list. Like most libraries, it repeats a write that got no reply."""
 

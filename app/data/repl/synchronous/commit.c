@@ -285,6 +285,21 @@ replica_becomes_late(const struct repl_lcore *l)
 	       c->stalled_us >= (commit_has_roster(l->node) ? lease_us(l) : patience_us(l));
 }
 
+/* While a handover waits for the clients' ACKs, the lease goes on. A reply that is made without one
+ * needs a further record, and the handover would wait for that reply. */
+static bool
+may_renew(const struct repl_lcore *l)
+{
+	const struct repl *repl = l->node;
+	uint32_t stops = server_stops(l->server);
+	if (atomic_load(&repl->facts->unreceived) == 0 || repl->sync_repl.record.lease_ms == 0)
+		return stops_allow(stops, ACTION_APPEND);
+	bool hands_over =
+		(stops & STOP_HANDOVER) && repl->persist->shutdown.state == SHUTDOWN_WAITING;
+	return stops_allow(stops & ~(STOP_FAILOVER | (hands_over ? STOP_SHUTDOWN : 0)),
+			   ACTION_APPEND);
+}
+
 static void
 heartbeat(struct repl_lcore *l)
 {
@@ -296,8 +311,7 @@ heartbeat(struct repl_lcore *l)
 			s->commit.kept_up_us[i] = l->now_us;
 	s->commit.looks_at_roster = true;
 	watch_stall(l);
-	if (has_links(repl) && server_allows(l->server, ACTION_APPEND) &&
-	    !s->orders.gives_up_lease && !l->hangs)
+	if (has_links(repl) && may_renew(l) && !s->orders.gives_up_lease && !l->hangs)
 		append_record(l);
 	else
 		s->commit.record_at_us = l->now_us + lease_us(l) / COMMIT_RENEWALS_MAX;
