@@ -6,6 +6,7 @@
 #include <string.h>
 
 #include "app/net/tcp/conn_layer.h"
+#include "app/net/tcp/service.h"
 
 #define PEER_ADDRESS 0x0a000001u
 
@@ -323,6 +324,25 @@ conn_queued(const struct conn *conn)
 {
 	check_open(conn);
 	return (uint32_t)(conn->queued - conn->sent);
+}
+
+uint32_t
+conn_unacknowledged(const struct conn *conn)
+{
+	return conn_queued(conn);
+}
+
+/* The fake node has no service address. */
+bool
+conn_is_at_service(const struct conn *)
+{
+	return false;
+}
+
+bool
+stack_has_service_orphans(const struct stack *)
+{
+	return false;
 }
 
 uint32_t

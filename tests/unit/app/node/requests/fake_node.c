@@ -469,3 +469,9 @@ let_groups_spend_turns(unsigned lcore)
 	process->ticks = long_after_the_start;
 	process->ticks_per_us = 1;
 }
+
+/* No fake lcore sleeps. */
+void
+idle_wake(struct idle *)
+{
+}
