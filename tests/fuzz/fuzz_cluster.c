@@ -404,7 +404,8 @@ take_field(struct run *run, const struct module_field *field, uint8_t *at)
 static void
 step_module(struct run *run)
 {
-	unsigned choice = take(run), type = choice % MISSHAPEN % (MODULE_TYPE_COUNT + 1);
+	/* The last type, MODULE_SERVICE, is unknown to cluster/. The seeds depend on this range. */
+	unsigned choice = take(run), type = choice % MISSHAPEN % (MODULE_SERVICE + 1);
 	unsigned sender = take(run) % SENDERS;
 	uint8_t bytes[UINT8_MAX + 1] = {0};
 	size_t len = 0;
