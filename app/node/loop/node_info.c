@@ -363,6 +363,7 @@ machine_lines(struct text *l, const struct data_lcore *d)
 		INFO_TEXT("os", d->machine->os),
 		INFO_TEXT("monotonic_clock", "POSIX clock_gettime"),
 		INFO_TEXT("executable", d->machine->executable),
+		INFO_TEXT("machine_id", d->machine->id),
 	};
 	INFO_ADD(l, fields);
 }

@@ -12,6 +12,22 @@
 #include "app/sys/memory/memory_limits.h"
 #include "app/sys/process/kernel_file.h"
 #include "proto/base/crc64.h"
+#include "proto/base/sha256.h"
+
+#define BOOT_ID_PATH "/proc/sys/kernel/random/boot_id"
+
+static void
+make_id(char id[MACHINE_ID_LEN + 1])
+{
+	char boot_id[MACHINE_PATH_MAX];
+	uint8_t digest[SHA256_SIZE];
+	kernel_file_text(boot_id, sizeof(boot_id), BOOT_ID_PATH);
+	if (boot_id[0] == '\0')
+		return;
+	sha256(span_of(boot_id), digest);
+	for (size_t i = 0; i < MACHINE_ID_LEN / 2; i++)
+		snprintf(id + 2 * i, 3, "%02x", digest[i]);
+}
 
 void
 machine_probe(struct machine *machine)
@@ -23,6 +39,7 @@ machine_probe(struct machine *machine)
 			 name.release, name.machine);
 	ssize_t len = readlink("/proc/self/exe", machine->executable, MACHINE_PATH_MAX - 1);
 	machine->executable[len > 0 ? len : 0] = '\0';
+	make_id(machine->id);
 }
 
 uint64_t
@@ -40,7 +57,7 @@ uint64_t
 machine_boot_digest(void)
 {
 	char id[MACHINE_PATH_MAX];
-	kernel_file_text(id, sizeof(id), "/proc/sys/kernel/random/boot_id");
+	kernel_file_text(id, sizeof(id), BOOT_ID_PATH);
 	return crc64(0, id, strlen(id));
 }
 

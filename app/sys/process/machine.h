@@ -5,11 +5,15 @@
 
 #define MACHINE_OS_MAX   256
 #define MACHINE_PATH_MAX 512
+#define MACHINE_ID_LEN   16
 
 struct machine {
 	char os[MACHINE_OS_MAX]; /* "Linux 6.1.0-13-amd64 x86_64" */
 	char executable[MACHINE_PATH_MAX];
 	uint64_t physical_memory; /* bytes */
+	/* Hexadecimal digits that all containers of a machine share until it reboots. They do not
+	 * reveal the kernel's boot id, and are empty if that is hidden. */
+	char id[MACHINE_ID_LEN + 1];
 };
 
 /* For start-up: makes system calls. */
