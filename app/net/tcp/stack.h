@@ -26,6 +26,7 @@
 #include "proto/base/networks.h"
 #include "proto/base/span.h"
 #include "proto/base/transport.h"
+#include "proto/inet/conn_figures.h"
 #include "proto/inet/nd.h"
 #include "proto/inet/packet.h"
 #include "proto/inet/tcp.h"
@@ -270,16 +271,6 @@ uint32_t conn_waiting(const struct conn *conn);
 bool conn_is_flushed(const struct conn *conn);
 /* Returns the size of the memory that holds the queued bytes. */
 uint64_t conn_queue_memory(const struct conn *conn);
-
-/* The state of a connection, for operators. Times in microseconds, the rest in bytes or
- * segments. */
-struct conn_figures {
-	const char *state;
-	uint32_t rtt, rtt_deviation, rto, mss;
-	uint32_t congestion_window, send_window, receive_window;
-	uint32_t unacknowledged, unsent;
-	uint32_t retransmits; /* 65535: so many or more */
-};
 
 void conn_figures(const struct conn *conn, struct conn_figures *out);
 
