@@ -8,6 +8,8 @@
  *     new-mac         the port has another address while the file exists
  *     slow            rte_eth_stats_get() blocks while the file exists, and creates "blocked"
  *     card            at start: the port claims to be on the PCI bus
+ *     slow-start      rte_eth_dev_start() blocks while the file exists, and creates "starting"
+ *     no-link         the port reports that its link is down while the file exists
  */
 #include <dlfcn.h>
 #include <errno.h>
@@ -113,14 +115,36 @@ rte_eth_macaddr_get(uint16_t port_id, struct rte_ether_addr *mac_addr)
 	return rc;
 }
 
+static void
+block_while(const char *name, const char *sign)
+{
+	while (exists(name)) {
+		close(openat(faults.folder, sign, O_CREAT | O_WRONLY | O_CLOEXEC, 0644));
+		usleep(POLL_US);
+	}
+}
+
 int
 rte_eth_stats_get(uint16_t port_id, struct rte_eth_stats *stats)
 {
-	while (exists("slow")) {
-		close(openat(faults.folder, "blocked", O_CREAT | O_WRONLY | O_CLOEXEC, 0644));
-		usleep(POLL_US);
-	}
+	block_while("slow", "blocked");
 	return REAL(rte_eth_stats_get)(port_id, stats);
+}
+
+int
+rte_eth_dev_start(uint16_t port_id)
+{
+	block_while("slow-start", "starting");
+	return REAL(rte_eth_dev_start)(port_id);
+}
+
+int
+rte_eth_link_get_nowait(uint16_t port_id, struct rte_eth_link *link)
+{
+	int rc = REAL(rte_eth_link_get_nowait)(port_id, link);
+	if (exists("no-link"))
+		link->link_status = RTE_ETH_LINK_DOWN;
+	return rc;
 }
 
 const char *

@@ -19,6 +19,9 @@
  * and for a replica that has not got its stream. */
 #define NOTICES_MS 100u
 #define STREAMS_MS 1000u
+/* Nothing answers during the seconds that a card needs to start, and a client would wait for that.
+ * So if a replica takes over, the active clients are first refused until they have moved. */
+#define CLIENTS_MS 5000u
 
 /* Send queues may lie among the keys, so the streams come first. Returns whether more is left. */
 static bool
@@ -38,6 +41,8 @@ free_some_memory(struct keeper_duty *duty)
 static bool
 may_hurry(const struct keeper_duty *duty, uint64_t ms)
 {
+	if (duty->has_successor != NULL && atomic_load(duty->has_successor))
+		return ms >= CLIENTS_MS;
 	return ms >= (keeper_steps_streams(duty->steps)->open_count > 0 ? STREAMS_MS : NOTICES_MS);
 }
 
@@ -46,7 +51,8 @@ take_turns(void *keeper_duty)
 {
 	struct keeper_duty *duty = keeper_duty;
 	uint64_t begun_ms = monotonic_ms();
-	bool has_files = true, is_wanted = false, has_crashed = duty->backlog != NULL;
+	bool has_files = true, is_wanted = false;
+	bool has_crashed = duty->backlog != NULL;
 	for (uint32_t us; (us = keeper_steps_turn(duty->steps)) != KEEPER_STEPS_OVER;) {
 		if (has_files && keeper_steps_has_reset_clients(duty->steps)) {
 			keeper_dismiss_spare(&duty->keeper);
@@ -98,6 +104,16 @@ note_end(void *keeper_duty, bool is_spare)
 		    (int)(is_spare ? duty->keeper.spare_pid : duty->keeper.pid), effect);
 }
 
+static bool
+port_has_card(const struct port *port)
+{
+	struct rte_eth_dev_info info;
+	for (uint16_t i = 0; i < port->bond.count; i++)
+		if (rte_eth_dev_info_get(port->bond.members[i], &info) == 0 && port_is_card(&info))
+			return true;
+	return port->plan.pci;
+}
+
 void
 keeper_duty_begin(struct keeper_duty *duty, struct local_node *node)
 {
@@ -108,6 +124,7 @@ keeper_duty_begin(struct keeper_duty *duty, struct local_node *node)
 	duty->port = node->port;
 	duty->repl = node->repl;
 	duty->backlog = &node->repl->stream.memory;
+	duty->has_successor = port_has_card(node->port) ? &node->risks.has_successor : NULL;
 	duty->steps = keeper_steps_prepare(node);
 	keeper->run = run;
 	keeper->ended = note_end;
@@ -137,16 +154,6 @@ keeper_duty_begin(struct keeper_duty *duty, struct local_node *node)
 	}
 }
 
-static bool
-port_has_card(const struct port *port)
-{
-	struct rte_eth_dev_info info;
-	for (uint16_t i = 0; i < port->bond.count; i++)
-		if (rte_eth_dev_info_get(port->bond.members[i], &info) == 0 && port_is_card(&info))
-			return true;
-	return port->plan.pci;
-}
-
 /* Where the kernel listens, it refuses connections as soon as the port is closed. */
 bool
 keeper_duty_hand_over(struct keeper_duty *duty, bool exits)
@@ -161,6 +168,7 @@ keeper_duty_hand_over(struct keeper_duty *duty, bool exits)
 	}
 	keeper_dismiss_spare(&duty->keeper);
 	duty->backlog = NULL;
+	duty->has_successor = NULL;
 	keeper_steps_forget_node(duty->steps);
 	port_watch_stop(&duty->port->watch);
 	duty->closes_port = !port_has_card(duty->port);

@@ -13,6 +13,7 @@ struct keeper_duty { /* all zero at first; it must not move */
 	struct port *port;
 	struct repl *repl;
 	const struct stream_memory *backlog; /* NULL: neither it nor the keys are to be freed */
+	const _Atomic bool *has_successor;   /* NULL: the port is no card, or the node is gone */
 	bool closes_port;
 };
 

@@ -8,6 +8,7 @@
 #include "app/node/loop/node.h"
 #include "app/node/loop/risk_table.h"
 #include "app/sys/threads/log.h"
+#include "cluster/core/view.h"
 #include "proto/base/elapsed.h"
 
 #define ROUND_US     100000
@@ -92,6 +93,34 @@ judge(const struct risk *risk, struct risk_state *state, const struct risk_input
 	return is_raised;
 }
 
+/* With sync-replication, the winner needs min-sync-replicas of the other members, or an arbiter. */
+static bool
+shard_survives_us(const struct risk_input *in)
+{
+	const struct roster *roster = &in->cluster->facts->sync.roster;
+	if (!in->cluster->consent.on)
+		return in->cluster->voter_count >= 3;
+	return (in->flags & RISK_FLAG_LACKS_MEMBER) == 0 &&
+	       roster->members.count > in->config->min_sync_replicas &&
+	       (roster->members.count > 1 || roster->tiebreak.number != 0);
+}
+
+/* A stock replica does not act on the crash notice. */
+static bool
+has_successor(const struct risk_input *in)
+{
+	const struct cluster *c = in->cluster;
+	bool is_online = false, may_stand = false;
+	if (c == NULL || !node_votes(&c->nodes[0]) || !c->health.ok || !c->config.quick_election)
+		return false;
+	for (unsigned i = 0; i < REPL_REPLICAS_MAX; i++)
+		is_online |= atomic_load(&in->node->repl->replicas[i].state) == REPLICA_ONLINE;
+	for (const struct node *n = c->nodes + 1; n < c->nodes + c->high; n++)
+		may_stand |= n->in_use && n->primary == 0 && n->kind == PEER_QUICK &&
+			     !node_has(n, NODE_PFAIL | NODE_FAIL | NODE_NOFAILOVER);
+	return is_online && may_stand && shard_survives_us(in);
+}
+
 static void
 run_tests(void *risk_input, const struct cluster *cluster, uint64_t failed_saves)
 {
@@ -103,6 +132,7 @@ run_tests(void *risk_input, const struct cluster *cluster, uint64_t failed_saves
 	for (unsigned i = 0; i < risk_count; i++)
 		raised |= (uint64_t)judge(&risk_table[i], &risks->states[i], in) << i;
 	atomic_store(&risks->raised, raised);
+	atomic_store(&risks->has_successor, has_successor(in));
 }
 
 /* A script that has waited for cluster_state:ok must not find the earlier risks. */

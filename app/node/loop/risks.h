@@ -63,6 +63,8 @@ struct risk_state {
 struct risks { /* the node's; all zero at first */
 	struct risk_report reports[SERVER_GROUP_MAX];
 	_Atomic uint64_t raised; /* a bit for each row of the table */
+	/* For the keeper: after a crash, a replica would serve at once, and without this node. */
+	_Atomic bool has_successor;
 	struct risk_state states[RISKS_MAX];
 	struct risk_history history;
 	uint64_t at_us;         /* of the next round */

@@ -41,6 +41,11 @@ def address_of_client(node: Node) -> str:
     return found[1]
 
 
+def is_running(pid: str) -> bool:
+    """A process that exits has no command line any more."""
+    return read(f"/proc/{pid}/cmdline") != ""
+
+
 @contextlib.contextmanager
 def repeating(cli: Sequence[str], path: str, *words: str) -> Iterator[subprocess.Popen[bytes]]:
     """Runs redis-cli, which ends at the latest with its server. Its output goes to path."""
@@ -145,13 +150,16 @@ class Shard:
         self.report.say("  the client was reset, and no acknowledged write was lost")
 
     def rejoin(self) -> None:
+        keepers = re.findall(r"the keeper is process (\d+)", self.node.log())
         began = time.monotonic()
         self.node.start(nic_command(self.args, self.count), DIRECTIVES)
+        refused = wait_for("the keeper leaves", lambda: not any(map(is_running, keepers)))
         self.node.await_ready()
+        await_link(self.node)
         ready = time.monotonic() - began
         seconds = ready + self.await_copy(self.peer, self.node)
-        self.report.say(f"  restart: ready after {ready:.2f} s, and a replica in sync after {seconds:.2f} s; "
-                        "the data are equal")
+        self.report.say(f"  restart: silent for {ready - refused:.2f} s, ready after {ready:.2f} s, and a replica "
+                        f"in sync after {seconds:.2f} s; the data are equal")
 
 
 def try_shard(report: Report, args: argparse.Namespace, count: int) -> None:
