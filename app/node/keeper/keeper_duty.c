@@ -28,7 +28,7 @@ static bool
 free_some_memory(struct keeper_duty *duty)
 {
 	if (duty->backlog == NULL || keeper_steps_streams(duty->steps)->open_count > 0 ||
-	    keeper_awaits_dump(&duty->keeper))
+	    keeper_node_needs_memory(&duty->keeper))
 		return false;
 	if (arena_abandon_some())
 		return true;
@@ -51,11 +51,14 @@ take_turns(void *keeper_duty)
 {
 	struct keeper_duty *duty = keeper_duty;
 	uint64_t begun_ms = monotonic_ms();
-	bool has_files = true, is_wanted = false;
+	bool has_spare = true, has_files = true, is_wanted = false;
 	bool has_crashed = duty->backlog != NULL;
 	for (uint32_t us; (us = keeper_steps_turn(duty->steps)) != KEEPER_STEPS_OVER;) {
-		if (has_files && keeper_steps_has_reset_clients(duty->steps)) {
+		if (has_spare && keeper_steps_has_reset_clients(duty->steps)) {
 			keeper_dismiss_spare(&duty->keeper);
+			has_spare = false;
+		}
+		if (has_files && !has_spare && keeper_threads_have_stopped(&duty->keeper)) {
 			keeper_close_files(&duty->keeper);
 			has_files = false;
 		}
@@ -81,6 +84,7 @@ run(void *keeper_duty)
 		take_turns(duty);
 	}
 	keeper_dismiss_spare(&duty->keeper);
+	keeper_await_threads(&duty->keeper);
 	if (!duty->closes_port)
 		return;
 	port_stop(duty->port);

@@ -23,6 +23,7 @@
 #include <sys/mman.h>
 #include <sys/prctl.h>
 #include <sys/resource.h>
+#include <sys/signalfd.h>
 #include <sys/socket.h>
 #include <sys/stat.h>
 #include <sys/syscall.h>
@@ -30,24 +31,30 @@
 #include <sys/wait.h>
 #include <unistd.h>
 
+#include <rte_launch.h>
+#include <rte_lcore.h>
+
 #include "app/sys/process/card.h"
 #include "app/sys/process/kernel_file.h"
+#include "app/sys/process/thread_end.h"
 #include "app/sys/threads/crash.h"
 #include "app/sys/threads/libc_clone.h"
+#include "app/sys/threads/log.h"
 #include "app/sys/threads/thread.h"
+#include "proto/base/assert.h"
 
 #define NAME_PREFIX   "keeper/"
 #define STACK_BYTES   (THREAD_STACK_BYTES / 4)
 #define LEAVE_SIGNAL  SIGURG /* harmless to any other process */
 #define LEAVE_MS      10000  /* for a keeper to leave, and again after SIGKILL */
-#define DUMP_POLL_MS  1
-#define EXIT_POLLS    2000 /* of 1 ms each; the spare then waits for the complete end */
+#define QUIET_MS      1000   /* of those pass before the log tells of the wait */
+#define HOST_SIGNAL   SIGHUP /* tells of the host thread's end */
+#define POLL_MS       1
+#define DISK_POLL_MS  10
+#define EXIT_POLLS    2000 /* the spare then waits for an event */
 #define BALLAST_BYTES (4u << 20)
 #define STATUS_BYTES  65536 /* of /proc/PID/status, which lists all groups */
 #define INHERITED_MAX 1024  /* further descriptors stay open until the keeper exits */
-#define PF_EXITING    4     /* of the kernel's flags of a thread */
-
-enum stat_field { STAT_NAME = 2, STAT_FLAGS = 9, STAT_THREADS = 20 }; /* proc_pid_stat(5) */
 
 static int
 open_pidfd(pid_t pid)
@@ -65,15 +72,6 @@ static bool
 has_ended(int pidfd, int wait_ms)
 {
 	return poll(&(struct pollfd){.fd = pidfd, .events = POLLIN}, 1, wait_ms) == 1;
-}
-
-/* It does not after "unshare --pid" without a new mount. */
-static bool
-proc_has_our_numbers(void)
-{
-	char self[16] = "";
-	return readlink("/proc/self", self, sizeof(self) - 1) > 0 &&
-	       strtol(self, NULL, 10) == getpid();
 }
 
 /* ---- descriptors ---- */
@@ -129,29 +127,54 @@ stand_apart(const struct keeper *k)
 	memset(&all, 0xff, sizeof(all));
 	snprintf(name, sizeof(name), NAME_PREFIX "%d", (int)k->node_pid);
 	prctl(PR_SET_NAME, name);
+	prctl(PR_SET_PDEATHSIG, HOST_SIGNAL); /* the parent is the thread that has called clone() */
 	setsid();
 	sched_setaffinity(0, sizeof(all), &all);
 	setrlimit(RLIMIT_CORE, &(struct rlimit){0});
 }
 
+/* A data lcore may be sending to a replica's socket, which the keeper continues, so its system call
+ * has to be over. The control lcore appends to nodes.conf, and may hang there. If the others have
+ * stopped, it has been killed too. */
 static bool
-dumps_core(pid_t pid)
+lcores_have_stopped(const struct keeper *k)
 {
-	char status[4096];
-	kernel_file_text(status, sizeof(status), "/proc/%d/status", (int)pid);
-	return strstr(status, "CoreDumping:\t1") != NULL;
+	for (unsigned i = 0; i < k->worker_count; i++)
+		if (thread_fate(k->node_pid, k->workers[i]) != THREAD_STOPPED)
+			return false;
+	return k->worker_count > 0 && thread_fate(k->node_pid, k->node_pid) != THREAD_RUNS;
 }
 
-/* A core dump can take minutes. The kernel stops all threads when it begins. */
+/* The pidfd reports only the end of the last thread. The host thread waits for no disk, so its end
+ * is the first sign of a kill. A core dump holds all threads up, so a crash has its own sign. */
 static void
-await_end(const struct keeper *k)
+await_sign(const struct keeper *k)
 {
-	struct pollfd events[] = {{.fd = k->node_fd, .events = POLLIN},
-				  {.fd = k->crash_fd, .events = POLLIN}};
-	while (poll(events, 2, -1) <= 0)
-		continue;
-	for (bool dumps = false; !has_ended(k->node_fd, DUMP_POLL_MS) && !dumps;)
-		dumps = dumps_core(k->node_pid);
+	struct signalfd_siginfo info;
+	struct pollfd signs[] = {{.fd = k->node_fd, .events = POLLIN},
+				 {.fd = k->crash_fd, .events = POLLIN},
+				 {.fd = k->signal_fd, .events = POLLIN}};
+	for (;;) {
+		if (poll(signs, countof(signs), -1) <= 0)
+			continue;
+		if (signs[0].revents != 0 || signs[1].revents != 0)
+			return;
+		if (read(k->signal_fd, &info, sizeof(info)) > 0 &&
+		    (pid_t)info.ssi_pid == k->node_pid)
+			return;
+	}
+}
+
+/* Looks so many times before it waits for a sign. */
+static void
+await_lcores(const struct keeper *k, unsigned polls)
+{
+	for (uint64_t i = 0;; i++) {
+		if (i == polls)
+			await_sign(k);
+		if (has_ended(k->node_fd, POLL_MS) || lcores_have_stopped(k))
+			return;
+	}
 }
 
 static bool
@@ -223,15 +246,31 @@ static int
 keep(void *keeper)
 {
 	stand_apart(keeper);
-	await_end(keeper);
+	await_lcores(keeper, 0);
 	do_duty(keeper);
 	return 0;
 }
 
 bool
-keeper_awaits_dump(const struct keeper *keeper)
+keeper_threads_have_stopped(const struct keeper *keeper)
 {
-	return !keeper_is_spare(keeper) && !has_ended(keeper->node_fd, 0);
+	return has_ended(keeper->node_fd, 0) || thread_all_have_stopped(keeper->node_pid);
+}
+
+/* The next node learns from the keeper's presence that it has to wait. */
+void
+keeper_await_threads(const struct keeper *keeper)
+{
+	unsigned seconds = alarm(0);
+	while (!keeper_threads_have_stopped(keeper))
+		has_ended(keeper->node_fd, DISK_POLL_MS);
+	alarm(seconds);
+}
+
+bool
+keeper_node_needs_memory(const struct keeper *keeper)
+{
+	return !has_ended(keeper->node_fd, 0);
 }
 
 static sigjmp_buf *
@@ -291,47 +330,11 @@ keeper_rest(uint32_t us)
 
 /* ---- in the spare ---- */
 
-/* Returns 0 if the thread is gone. */
-static unsigned long
-read_stat(pid_t thread, enum stat_field field)
-{
-	char text[512];
-	kernel_file_text(text, sizeof(text), "/proc/%d/stat", (int)thread);
-	const char *at = strrchr(text, ')');
-	for (unsigned i = STAT_NAME; at != NULL && i < field; i++)
-		at = strchr(at + 1, ' ');
-	return at != NULL ? strtoul(at, NULL, 10) : 0;
-}
-
-/* Returns whether no thread of the process will run its code again. The threads are counted first,
- * because the listing may skip one while others leave. */
-static bool
-is_exiting(pid_t pid)
-{
-	alignas(struct dirent64) char entries[4096];
-	const struct dirent64 *entry;
-	char path[64];
-	unsigned long threads = read_stat(pid, STAT_THREADS), exiting = 0;
-	snprintf(path, sizeof(path), "/proc/%d/task", (int)pid);
-	int fd = open(path, O_RDONLY | O_DIRECTORY | O_CLOEXEC);
-	if (fd < 0)
-		return false;
-	ssize_t len = getdents64(fd, entries, sizeof(entries));
-	close(fd);
-	for (ssize_t at = 0; at < len; at += entry->d_reclen) {
-		entry = (const void *)(entries + at);
-		pid_t thread = (pid_t)strtol(entry->d_name, NULL, 10);
-		if (thread > 0 && (read_stat(thread, STAT_FLAGS) & PF_EXITING) == 0)
-			return false;
-		exiting += thread > 0;
-	}
-	return threads > 0 && exiting == threads && proc_has_our_numbers();
-}
-
 static void
 await_exit(pid_t pid, int pidfd)
 {
-	for (unsigned i = 0; !has_ended(pidfd, i < EXIT_POLLS ? 1 : -1) && !is_exiting(pid); i++)
+	for (unsigned i = 0;
+	     !has_ended(pidfd, i < EXIT_POLLS ? POLL_MS : -1) && !thread_all_have_stopped(pid); i++)
 		continue;
 }
 
@@ -351,7 +354,7 @@ stand_by(void *keeper)
 	if (ballast != MAP_FAILED)
 		munmap(ballast, BALLAST_BYTES);
 	await_exit(k->pid, k->fd);
-	await_exit(k->node_pid, k->node_fd);
+	await_lcores(k, EXIT_POLLS);
 	if (keeper_is_spare(k)) /* spare_pid was set after our start, so EAL's memory is shared */
 		do_duty(k);
 	return 0;
@@ -429,6 +432,36 @@ host(void *keeper)
 	return NULL;
 }
 
+static int
+tell_thread(void *)
+{
+	return gettid();
+}
+
+static void
+find_workers(struct keeper *k)
+{
+	unsigned id;
+	RTE_LCORE_FOREACH_WORKER (id) {
+		int rc = rte_eal_remote_launch(tell_thread, NULL, id);
+		ASSERT(rc == 0);
+		k->workers[k->worker_count++] = rte_eal_wait_lcore(id);
+	}
+}
+
+/* Returns 0 or negative errno. A signalfd shows each process its own signals. */
+static int
+open_signs(struct keeper *k)
+{
+	sigset_t host_only;
+	sigemptyset(&host_only);
+	sigaddset(&host_only, HOST_SIGNAL);
+	k->node_fd = open_pidfd(k->node_pid);
+	k->crash_fd = k->node_fd < 0 ? -1 : eventfd(0, EFD_CLOEXEC);
+	k->signal_fd = k->crash_fd < 0 ? -1 : signalfd(-1, &host_only, SFD_CLOEXEC | SFD_NONBLOCK);
+	return k->signal_fd < 0 ? -errno : 0;
+}
+
 int
 keeper_start(struct keeper *keeper)
 {
@@ -436,12 +469,12 @@ keeper_start(struct keeper *keeper)
 	return -ENOTSUP; /* it takes the keeper for its host thread */
 #endif
 	keeper->node_pid = getpid();
-	keeper->node_fd = open_pidfd(keeper->node_pid);
-	keeper->crash_fd = keeper->node_fd < 0 ? -1 : eventfd(0, EFD_CLOEXEC);
+	find_workers(keeper);
 	pthread_mutex_init(&keeper->watch_lock, NULL);
 	sem_init(&keeper->started, 0, 0);
-	int rc = keeper->crash_fd < 0 ? -errno
-				      : thread_start(&keeper->host, "pollis-keeper", host, keeper);
+	int rc = open_signs(keeper);
+	if (rc == 0)
+		rc = thread_start(&keeper->host, "pollis-keeper", host, keeper);
 	if (rc < 0)
 		return rc;
 	while (sem_wait(&keeper->started) < 0)
@@ -502,10 +535,11 @@ shares_pid_namespace(pid_t pid)
 	return strstr(status, line) != NULL;
 }
 
-/* The parent of a keeper changes when its node has ended. The number in its name means nothing in
- * another PID namespace. A keeper without a record is exiting, or belongs to an earlier release. */
-static bool
-is_in_the_way(pid_t pid, const struct footprint *own, int records)
+/* Returns the node of a keeper whose footprint overlaps ours, or else 0. The number in its name
+ * means nothing in another PID namespace. A keeper without a record is exiting, or belongs to an
+ * earlier release. Its parent changes when the node has ended. */
+static pid_t
+node_in_the_way(pid_t pid, const struct footprint *own, int records, bool *node_has_ended)
 {
 	static const char name[] = "(" NAME_PREFIX;
 	char text[128], *at;
@@ -513,11 +547,47 @@ is_in_the_way(pid_t pid, const struct footprint *own, int records)
 	kernel_file_text(text, sizeof(text), "/proc/%d/stat", (int)pid);
 	at = strchr(text, '(');
 	if (at == NULL || strncmp(at, name, strlen(name)) != 0)
-		return false;
+		return 0;
 	pid_t node = (pid_t)strtol(at + strlen(name), &at, 10);
-	return strlen(at) >= strlen(") S 1") && strtol(at + strlen(") S"), NULL, 10) != node &&
-	       may_share_network(pid) && shares_pid_namespace(pid) &&
-	       (footprint_overlaps(own, records, node) || !footprint_is_recorded(records, node));
+	if (strlen(at) < strlen(") S 1"))
+		return 0;
+	*node_has_ended = strtol(at + strlen(") S"), NULL, 10) != node;
+	bool overlaps =
+		may_share_network(pid) && shares_pid_namespace(pid) &&
+		(footprint_overlaps(own, records, node) || !footprint_is_recorded(records, node));
+	return overlaps ? node : 0;
+}
+
+static bool
+is_in_the_way(pid_t pid, const struct footprint *own, int records)
+{
+	bool node_has_ended = false;
+	return node_in_the_way(pid, own, records, &node_has_ended) > 0 && node_has_ended;
+}
+
+static bool
+is_ours(pid_t pid)
+{
+	char status[STATUS_BYTES], line[32];
+	kernel_file_text(status, sizeof(status), "/proc/%d/status", (int)pid);
+	snprintf(line, sizeof(line), "\nUid:\t%u\t", (unsigned)getuid());
+	return strstr(status, line) != NULL;
+}
+
+/* The keeper closes the listeners of a killed node at once, so a free port does not show that the
+ * node's last write is over. Returns the node if it is still not over after LEAVE_MS. Any user can
+ * imitate such a node, so one of another user only delays the start. */
+static pid_t
+await_last_write(pid_t pid, const struct footprint *own, int records)
+{
+	bool node_has_ended = false;
+	pid_t node = node_in_the_way(pid, own, records, &node_has_ended);
+	int fd = node > 0 && !node_has_ended && thread_some_linger(node) ? open_pidfd(node) : -1;
+	if (fd < 0)
+		return 0;
+	bool hangs = !has_ended(fd, LEAVE_MS) && thread_some_linger(node) && is_ours(node);
+	close(fd);
+	return hangs ? node : 0;
 }
 
 static void
@@ -526,25 +596,32 @@ relieve(pid_t pid, const struct footprint *own, int records)
 	int fd = is_in_the_way(pid, own, records) ? open_pidfd(pid) : -1;
 	if (fd < 0)
 		return;
-	if (send_signal(fd, LEAVE_SIGNAL) && !has_ended(fd, LEAVE_MS) &&
-	    is_in_the_way(pid, own, records)) {
+	bool stays = send_signal(fd, LEAVE_SIGNAL) && !has_ended(fd, QUIET_MS);
+	if (stays)
+		log_notice("waiting for process %d, the keeper of the previous node, which still "
+			   "answers its clients or replicas",
+			   (int)pid);
+	if (stays && !has_ended(fd, LEAVE_MS - QUIET_MS) && is_in_the_way(pid, own, records)) {
 		send_signal(fd, SIGKILL);
 		has_ended(fd, LEAVE_MS);
 	}
 	close(fd);
 }
 
-void
+pid_t
 keeper_relieve_others(const struct footprint *own, int records)
 {
-	DIR *processes = proc_has_our_numbers() ? opendir("/proc") : NULL;
+	DIR *processes = thread_numbers_are_ours() ? opendir("/proc") : NULL;
+	pid_t hung = 0;
 	if (processes == NULL)
-		return;
+		return 0;
 	/* NOLINTNEXTLINE(concurrency-mt-unsafe): no other thread reads this folder */
-	for (const struct dirent *entry; (entry = readdir(processes)) != NULL;) {
+	for (const struct dirent *entry; hung == 0 && (entry = readdir(processes)) != NULL;) {
 		pid_t pid = (pid_t)strtol(entry->d_name, NULL, 10);
-		if (pid > 0)
+		hung = pid > 0 ? await_last_write(pid, own, records) : 0;
+		if (pid > 0 && hung == 0)
 			relieve(pid, own, records);
 	}
 	closedir(processes);
+	return hung;
 }
