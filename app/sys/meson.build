@@ -1,8 +1,8 @@
 libmnl = dependency('libmnl')
 sys_lib = static_library('sys',
   files(get_option('b_sanitize') == 'none' ? ['memory/arena.c', 'memory/pages.c'] : 'memory/arena_malloc.c'),
-  files('memory/extents.c', 'memory/mapping.c', 'memory/memory_limits.c', 'memory/obstacles.c',
-    'memory/overdraft.c', 'memory/purge.c', 'memory/reservation.c'),
+  files('memory/eal_heap.c', 'memory/extents.c', 'memory/mapping.c', 'memory/memory_limits.c',
+    'memory/obstacles.c', 'memory/overdraft.c', 'memory/purge.c', 'memory/reservation.c'),
   files('process/bind.c', 'process/card.c', 'process/crash_report.c', 'process/eal_option.c',
     'process/footprint.c', 'process/interface.c', 'process/keeper.c', 'process/kernel_file.c',
     'process/libraries.c', 'process/local_route.c', 'process/machine.c', 'process/netlink.c',
