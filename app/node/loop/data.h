@@ -31,6 +31,7 @@
 #include "app/sys/threads/idle.h"
 #include "app/sys/threads/ipc/mail.h"
 #include "app/sys/threads/ipc/notes.h"
+#include "app/sys/threads/preempt.h"
 #include "proto/base/counter.h"
 
 #define DATA_BURST      64 /* frames received in a turn; twice the device burst, see wire.h */
@@ -101,6 +102,8 @@ struct data_lcore {
 	const struct cluster_node *cluster;        /* for INFO; NULL: no cluster */
 	const struct stack_counters *bus_counters; /* likewise: of the control lcore's stack */
 	uint64_t tick_at_us, drain_until_us, sleeps_until_us, stall_log_at_us, yield_due_us;
+	struct preempt_usage usage; /* of its thread, as last read */
+	uint64_t usage_due_us;
 	bool drained;                /* it has no clients of its own left */
 	uint32_t reset;              /* connections that had to be reset at shutdown */
 	_Atomic unsigned *undrained; /* data lcores of the node that still have clients */

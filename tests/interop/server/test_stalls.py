@@ -1,7 +1,10 @@
 """No turn of a data lcore grows with the data, and one that is long anyway names its cause."""
+import os
+import subprocess
+
 import pytest
 
-from lab import NODE_IP, PORT, Node, Refusal, stalls, wait_until
+from lab import NODE_IP, PORT, Node, Refusal, die_with_parent, stalls, wait_until
 
 ADDRESS = (NODE_IP, PORT)
 IN_EVERY_RUN = ("set_8_mb_in_full_cache", "flushall_with_blocked_client", "publish_to_subscribers", "bgsave_of_a_long_string")
@@ -44,6 +47,28 @@ def test_a_stall_is_logged_with_its_phase_command_and_client():
         slow = [entry[3][0] for entry in stage.call("SLOWLOG", "GET") if entry[2] >= 490000]
         assert slow == [b"DEBUG"] and stage.call("LATENCY", "LATEST")[0][0] == b"command"
         wait_until(lambda: "had a turn of" in node.log(), "the log has it")
+
+
+def test_a_preemption_inside_a_system_call_is_seen_and_stays_out_of_slowlog():
+    """A rival shares the core of an lcore that spends most of its time in the kernel, with the tap."""
+    with Node("--enable-debug-command", "yes", "--slowlog-log-slower-than", "1000") as node, \
+            stalls.Stage(ADDRESS) as stage:
+        core = {min(os.sched_getaffinity(0))}
+        for thread in os.listdir(f"/proc/{node.process.pid}/task"):
+            os.sched_setaffinity(int(thread), core)
+        with subprocess.Popen(["sh", "-c", "while :; do :; done"], preexec_fn=die_with_parent) as rival:
+            try:
+                os.sched_setaffinity(rival.pid, core)
+                stage.call("SET", "long", bytes(1 << 20))
+                stage.call("CONFIG", "RESETSTAT")
+                stage.call("COMMANDLOG", "RESET", "stall")
+                wait_until(lambda: stage.call("GET", "long") and stage.field("stalls") >= 30,
+                           "the lcore stalls", 60, every=0)
+            finally:
+                rival.kill()
+        answers = [entry[3][-1] for entry in stage.call("COMMANDLOG", "GET", -1, "stall")]
+        assert answers.count(b"yes") > 2 * answers.count(b"no")
+        assert b"stall" not in [entry[3][0] for entry in stage.call("SLOWLOG", "GET", -1)]
 
 
 def test_an_inline_command_behind_a_spent_turn_keeps_its_arguments():

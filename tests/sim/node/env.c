@@ -139,6 +139,12 @@ preempt_none(void)
 	return true;
 }
 
+struct preempt_usage
+preempt_usage(void)
+{
+	return (struct preempt_usage){0};
+}
+
 /* ---- rest: the descriptor of a struct idle is the task that sleeps on it ---- */
 
 int

@@ -46,9 +46,10 @@ digits(uint64_t number, char text[NUMBER_SIZE_MAX])
 }
 
 static void
-add_entry(struct server *server, enum log_kind kind, enum turn_phase phase, uint64_t us,
-	  bool preempted)
+add_entry(struct server *server, enum turn_phase phase, uint64_t us, enum preempted preempted)
 {
+	static const char *const answers[] = {
+		[PREEMPTED_NO] = "no", [PREEMPTED_YES] = "yes", [PREEMPTED_UNKNOWN] = "unknown"};
 	const struct turn_call *slowest = &server->turn.slowest;
 	bool has_call = slowest->ticks > 0;
 	char lcore[NUMBER_SIZE_MAX], client[NUMBER_SIZE_MAX];
@@ -57,27 +58,22 @@ add_entry(struct server *server, enum log_kind kind, enum turn_phase phase, uint
 		SPAN("lcore"),     digits(server->number + 1, lcore),
 		SPAN("command"),   span_of(has_call ? call_row_name(server, slowest->row) : ""),
 		SPAN("client"),    digits(has_call ? slowest->client_id : 0, client),
-		SPAN("preempted"), span_of(preempted ? "yes" : "no"),
+		SPAN("preempted"), span_of(answers[preempted]),
 	};
-	slowlog_note_event(server, kind, words, countof(words), us);
+	slowlog_note_event(server, LOG_STALL, words, countof(words), us);
 }
 
-/* An lcore that stands still in a barrier is not the cause: the actor reports that. A SLOWLOG
- * threshold of 0 asks for a trace of the commands. */
+/* An lcore that stands still in a barrier is not the cause: the actor reports that. */
 const char *
-stall_note(struct server *server, uint64_t ticks, bool preempted)
+stall_note(struct server *server, uint64_t ticks, enum preempted preempted)
 {
 	const struct turn *t = &server->turn;
 	uint64_t per_us = server->hooks.process.ticks_per_us;
-	int64_t slow_us = server->config.slowlog_log_slower_than;
 	turn_mark_at(server, PHASE_OTHER, ticks);
 	enum turn_phase phase = longest_phase(t);
 	server->counters.stalls++;
-	add_entry(server, LOG_STALL, phase, (ticks - t->began_ticks) / per_us, preempted);
-	if (preempted || phases[phase].event == NO_EVENT)
-		return phases[phase].name;
-	latency_note_ticks(server, phases[phase].event, t->phase_ticks[phase]);
-	if (slow_us > 0 && t->phase_ticks[phase] / per_us >= (uint64_t)slow_us)
-		add_entry(server, LOG_SLOW, phase, t->phase_ticks[phase] / per_us, false);
+	add_entry(server, phase, (ticks - t->began_ticks) / per_us, preempted);
+	if (preempted != PREEMPTED_YES && phases[phase].event != NO_EVENT)
+		latency_note_ticks(server, phases[phase].event, t->phase_ticks[phase]);
 	return phases[phase].name;
 }

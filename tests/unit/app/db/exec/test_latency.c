@@ -61,16 +61,17 @@ START_TEST(a_stall_outside_commands_shows_under_its_phase)
 	say("CONFIG SET latency-monitor-threshold 1");
 	server->hooks.process.ticks = stopped_clock;
 	server->hooks.process.ticks_per_us = 1;
-	for (unsigned preempted = 0; preempted < 2; preempted++) {
+	for (enum preempted preempted = PREEMPTED_NO; preempted <= PREEMPTED_UNKNOWN; preempted++) {
 		turn_begin(server, 0);
 		turn_mark_at(server, PHASE_COMMAND, 3000);
 		turn_mark_at(server, PHASE_CLIENTS, 23000);
 		ck_assert_str_eq(stall_note(server, 24000, preempted), "clients");
 	}
-	ck_assert_str_eq(say("COMMANDLOG LEN stall"), ":2\r\n");
-	ck_assert_str_eq(say("SLOWLOG LEN"), ":1\r\n");
-	ck_assert(strstr(say("SLOWLOG GET"), ":20000\r\n*10\r\n$5\r\nstall\r\n$7\r\nclients") !=
-		  NULL);
+	ck_assert_str_eq(say("COMMANDLOG LEN stall"), ":3\r\n");
+	ck_assert_str_eq(say("SLOWLOG LEN"), ":0\r\n");
+	const char *newest = say("COMMANDLOG GET 1 stall");
+	ck_assert(strstr(newest, ":24000\r\n*10\r\n$5\r\nstall\r\n$7\r\nclients") != NULL);
+	ck_assert(strstr(newest, "preempted\r\n$7\r\nunknown") != NULL);
 	ck_assert(strstr(say("LATENCY HISTORY stall-clients"), ":20\r\n") != NULL);
 	teardown();
 }

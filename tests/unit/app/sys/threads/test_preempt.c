@@ -40,9 +40,22 @@ START_TEST(a_moment_of_work_is_not_interrupted)
 }
 END_TEST
 
+START_TEST(a_period_is_called_quiet_only_without_a_switch)
+{
+	const struct preempt_usage before = {.switches = 7, .cpu_us = 5000};
+	ck_assert_int_eq(preempt_explain(before, (struct preempt_usage){7, 5001}, 2000),
+			 PREEMPTED_NO);
+	ck_assert_int_eq(preempt_explain(before, (struct preempt_usage){8, 5999}, 2000),
+			 PREEMPTED_YES);
+	ck_assert_int_eq(preempt_explain(before, (struct preempt_usage){8, 6000}, 2000),
+			 PREEMPTED_UNKNOWN);
+}
+END_TEST
+
 int
 main(void)
 {
 	return RUN_CASES("preempt", a_signal_interrupts_the_thread,
-			 a_moment_of_work_is_not_interrupted);
+			 a_moment_of_work_is_not_interrupted,
+			 a_period_is_called_quiet_only_without_a_switch);
 }
