@@ -119,6 +119,12 @@ command_links(struct request *r)
 }
 
 static void
+command_tcp_stats(struct request *r)
+{
+	render_tcp_stats(r->c, r->facts, r->w);
+}
+
+static void
 command_myid(struct request *r)
 {
 	resp_bulk(r->w, (struct span){view_myself(r->c)->id.bytes, NODE_ID_LEN});
@@ -175,6 +181,7 @@ static const struct {
 	{"shards",                2,  command_shards,                false},
 	{"slaves",                3,  command_replicas,              false},
 	{"slots",                 2,  command_slots,                 false},
+	{"tcp-stats",             2,  command_tcp_stats,             false},
 	/* clang-format on */
 };
 

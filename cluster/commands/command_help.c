@@ -75,6 +75,8 @@ static const char *const lines[] = {
 	"    List this shard's slots with their keys and, if enabled, their CPU time and traffic.",
 	"SLOTS",
 	"    List the slot ranges, each with its primary and replicas.",
+	"TCP-STATS",
+	"    Show the TCP state of the connections to and from the other nodes.",
 };
 
 void

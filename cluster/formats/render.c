@@ -1,4 +1,4 @@
-/* cluster/formats/render.c - CLUSTER NODES, INFO, REPLICAS and LINKS.
+/* cluster/formats/render.c - CLUSTER NODES, INFO, REPLICAS, LINKS and TCP-STATS.
  *
  * A text is written twice, first only to count it: a RESP string says its length before its bytes,
  * and a buffer for 4096 lines would be large.
@@ -197,4 +197,41 @@ render_links(const struct cluster *c, const struct cluster_facts *facts, struct 
 		if (n->in_use && n->in != 0)
 			reply_link(n, false, facts, w);
 	}
+}
+
+/* ---- TCP-STATS ---- */
+
+static void
+put_tcp_line(struct text_writer *t, const struct node *n, bool outbound,
+	     const struct cluster_facts *facts)
+{
+	struct link_facts l = {0};
+	char figures[CONN_FIGURES_TEXT_MAX];
+	bus_link link = outbound ? n->out : n->in;
+	if (link == 0)
+		return;
+	if (facts->link != NULL)
+		facts->link(facts->link_owner, link, &l);
+	text_word(t, outbound ? "direction=to node=" : "direction=from node=");
+	text_id(t, &n->id);
+	text_word(t, " ");
+	text_word(t, conn_figures_text(&l.tcp, ' ', figures));
+	text_word(t, "\n");
+}
+
+static void
+put_tcp_stats(struct text_writer *t, const struct cluster *c, const struct cluster_facts *facts)
+{
+	for (uint32_t i = 0; i < c->high; i++) {
+		if (!c->nodes[i].in_use)
+			continue;
+		put_tcp_line(t, &c->nodes[i], true, facts);
+		put_tcp_line(t, &c->nodes[i], false, facts);
+	}
+}
+
+void
+render_tcp_stats(const struct cluster *c, const struct cluster_facts *facts, struct resp_writer *w)
+{
+	reply_text(put_tcp_stats, c, facts, w);
 }

@@ -27,6 +27,10 @@ void render_replicas(const struct cluster *c, uint32_t node, const struct cluste
 /* Writes CLUSTER LINKS. Buffer sizes come from facts->link, and are 0 without it. */
 void render_links(const struct cluster *c, const struct cluster_facts *facts,
 		  struct resp_writer *w);
+/* Writes CLUSTER TCP-STATS: a line for each link. These fields are not in CLUSTER LINKS, because
+ * go-redis refuses a reply with unknown ones. */
+void render_tcp_stats(const struct cluster *c, const struct cluster_facts *facts,
+		      struct resp_writer *w);
 /* Writes CLUSTER SLOTS: an entry for each run of slots with one owner. It lists only replicas that
  * have data and are not FAIL (RULES.md "Replies of CLUSTER"). */
 void render_slots(const struct cluster *c, const struct cluster_facts *facts,

@@ -2,6 +2,7 @@ proto_inet_sources = files(
   'arp.c',
   'cc.c',
   'checksum.c',
+  'conn_figures.c',
   'cookie.c',
   'fragment.c',
   'icmp.c',

@@ -38,7 +38,7 @@ may_lead(const struct repl *repl, const struct config *config)
 	return !group_has(repl->group, STOP_DAMAGED) && (!lacks_copy || is_cache);
 }
 
-/* Fields, order and values as Redis 7.0, besides master_link_state and master_link_error. */
+/* Fields, order and values as Redis 7.0, besides master_link_state, _error and _tcp. */
 static void
 info_replica(const struct repl_lcore *l, struct text *out)
 {
@@ -51,6 +51,8 @@ info_replica(const struct repl_lcore *l, struct text *out)
 	uint64_t offset = dataset_is_whole(d) ? stream_end(&repl->stream) : 1;
 	char reason[STREAM_FAILURE_TEXT], command[STREAM_FAILURE_TEXT];
 	const char *error = repl_link_error(repl, reason);
+	char figures[CONN_FIGURES_TEXT_MAX];
+	const char *tcp = sync_tcp_text(sync, figures);
 	uint32_t failures;
 	bool failed =
 		stream_failure_read(&repl->stream_failure, &failures, command) && failures > 0;
@@ -64,6 +66,7 @@ info_replica(const struct repl_lcore *l, struct text *out)
 		INFO_NUMBER("master_sync_in_progress", sync_receives_all(sync)),
 		INFO_TEXT("master_link_state", sync != NULL ? sync_state_name(sync) : "none"),
 		INFO_TEXT("master_link_error", error, .absent = error == NULL),
+		INFO_TEXT("master_link_tcp", tcp, .absent = tcp == NULL),
 		INFO_TEXT("master_last_failed_command", command, .absent = !failed),
 		INFO_NUMBER("slave_read_repl_offset", offset),
 		INFO_NUMBER("slave_repl_offset", offset),

@@ -792,6 +792,7 @@ bus_link_facts(void *bus_owner, bus_link id, struct link_facts *out)
 				   .buffer_allocated = link->messages.bytes};
 	if (link->conn == NULL)
 		return link->resolves;
+	conn_figures(link->conn, &out->tcp);
 	out->waits_to_send = unsent > 0;
 	out->buffer_used += conn_queued(link->conn);
 	out->buffer_allocated += conn_queue_memory(link->conn);

@@ -221,6 +221,16 @@ sync_payload(const struct primary_link *s)
 		.total = s->payload_size, .read = s->payload_read, .heard_at_us = s->heard_at_us};
 }
 
+const char *
+sync_tcp_text(const struct primary_link *s, char text[CONN_FIGURES_TEXT_MAX])
+{
+	struct conn_figures figures;
+	if (s == NULL || s->link.conn == NULL)
+		return NULL;
+	conn_figures(s->link.conn, &figures);
+	return conn_figures_text(&figures, ',', text);
+}
+
 /* ---- sending ---- */
 
 /* With sync-replication there is one for each turn, so it is built without snprintf(). */

@@ -5,6 +5,8 @@
 #include <stdint.h>
 
 struct repl_lcore;
+#include "proto/inet/conn_figures.h"
+
 struct primary_link;
 
 /* Bytes that repl->link must have. They are reserved at start, so that no node lacks the memory to
@@ -51,6 +53,8 @@ const char *sync_state_name(const struct primary_link *sync);
 /* Returns whether a full sync is under way; sync_payload() then gives its progress. sync may be
  * NULL. */
 bool sync_receives_all(const struct primary_link *sync);
+/* Writes the TCP state of the link, with commas. Returns NULL if it has no connection. */
+const char *sync_tcp_text(const struct primary_link *sync, char text[CONN_FIGURES_TEXT_MAX]);
 struct sync_payload {
 	int64_t total, read; /* bytes; total 0: not announced, -1: the payload has not begun */
 	uint64_t heard_at_us;

@@ -66,7 +66,8 @@ refusal_of_mode(const struct server *server, const struct call *call)
 					   "links",
 					   "myid",
 					   "myshardid",
-					   "saveconfig"};
+					   "saveconfig",
+					   "tcp-stats"};
 	static const char *const views[] = {"nodes", "replicas", "shards", "slaves", "slots"};
 	if (call->command->scope != SCOPE_CLUSTER) /* DEBUG */
 		return NULL;
@@ -115,7 +116,8 @@ cluster_need_of(const struct server *server, const struct call *call)
 					    "replicas",
 					    "shards",
 					    "slaves",
-					    "slots"};
+					    "slots",
+					    "tcp-stats"};
 	if (about_of(call) != ABOUT_COUNT || needs_barrier(call) ||
 	    refusal_of_mode(server, call) != NULL)
 		return CLUSTER_USES_KEYS;
@@ -411,6 +413,8 @@ static const struct subcommand cluster_rows[] = {
 	 .tips = "nondeterministic_output", SYNTAX("step [arg...]"),
 	 SUB_ABOUT("8.4.0", "@admin @slow @dangerous",
 		   "Carries the messages between two nodes of a slot migration")},
+	{"cluster|tcp-stats", NULL, 2, LOADING | STALE, .tips = "nondeterministic_output",
+	 SUB_ABOUT("9.1.0", "@slow", "Reports the TCP state of the connections to other nodes")},
 };
 
 static const struct command rows[] = {
