@@ -14,7 +14,6 @@
 #include <rte_errno.h>
 #include <rte_ethdev.h>
 #include <rte_malloc.h>
-#include <rte_pdump.h>
 
 #include "app/data/persist/start_files.h"
 #include "app/db/cmd/admin/debug_restart.h"
@@ -230,7 +229,7 @@ start_port(struct config *config, const struct eal_lcores *lcores, struct port *
 		id, info.driver_name, port->plan.queues, port->plan.queues > 1 ? "s" : "",
 		plan.rx_descriptors, plan.tx_descriptors, plan.mtu, plan.data_mbufs,
 		plan.control_mbufs, plan.mbuf_data_size);
-	device_log_offloads(&device, &plan);
+	device_log_offloads(&device, &port->plan);
 	if (port->plan.rss_hf != 0)
 		log_notice("port %u: RSS is %s", id, rss_result_text(port->rss.result));
 	return true;
@@ -248,59 +247,15 @@ print_version(void)
 		puts("Pollis server v=" POLLIS_VERSION " bits=64");
 }
 
-enum inspect { INSPECT_OPEN, INSPECT_PRIVATE, INSPECT_FAILED };
-
-#define PROBE "pollis_inspect"
-
-static int
-refuse_probe(const struct rte_mp_msg *, const void *)
-{
-	return -ENOTSUP;
-}
-
-/* True: EAL has a socket for secondary processes. EAL has no function to ask that, but without the
- * socket it registers no action for their messages. */
-static bool
-takes_messages(void)
-{
-	if (rte_mp_action_register(PROBE, refuse_probe) != 0)
-		return false;
-	rte_mp_action_unregister(PROBE);
-	return true;
-}
-
-/* Lets secondary processes such as dpdk-dumpcap attach. With --in-memory, --no-shconf or --no-huge,
- * EAL is private. After a failure, rte_errno says why. */
-static enum inspect
-inspect_open(void)
-{
-	if (!rte_eal_has_hugepages() || !takes_messages())
-		return INSPECT_PRIVATE;
-	return rte_pdump_init() == 0 ? INSPECT_OPEN : INSPECT_FAILED;
-}
-
-/* Opens telemetry and packet capture, and logs whether they work. */
 static void
-open_to_inspection(struct local_node *node)
+open_to_inspection(struct local_node *node, struct port *port)
 {
+	if (port_has_device(port) && !capture_open(port))
+		log_warning("packets cannot be captured for lack of memory: raise EAL's -m");
 	int rc = telemetry_open(node);
 	if (rc < 0)
 		log_warning("cannot register the /pollis telemetry commands: %s",
 			    rte_strerror(-rc));
-	switch (inspect_open()) {
-	case INSPECT_OPEN:
-		log_notice("packets can be captured: pollis-capture (app/tools/capture)");
-		break;
-	case INSPECT_PRIVATE:
-		if (port_has_device(node->port))
-			log_notice("packets cannot be captured: EAL shares no memory with other "
-				   "processes "
-				   "(--in-memory, --no-shconf or --no-huge)");
-		break;
-	case INSPECT_FAILED:
-		log_warning("packets cannot be captured: %s", rte_strerror(rte_errno));
-		break;
-	}
 }
 
 /* Each frame of such an lcore has to cross from one processor to the other. */
@@ -372,7 +327,7 @@ run_node(struct process *process, struct config *config, struct service *service
 	} else {
 		log_far_memory(lcores);
 		write_pid(config, service);
-		open_to_inspection(node);
+		open_to_inspection(node, &process->port);
 		keeper_duty_begin(&process->duty, node);
 		if (mapping_is_chosen())
 			libraries_release_pages();
@@ -383,8 +338,8 @@ run_node(struct process *process, struct config *config, struct service *service
 		service_started(service);
 		status = node_run(node);
 		ending->words = node->persist->shutdown.words;
-		rte_pdump_uninit();
 		telemetry_close();
+		capture_close(&process->port);
 	}
 	/* As in Redis, the log of a bad append-only file ends with the reason itself. */
 	if (status != EXIT_SUCCESS && node->persist != NULL &&

@@ -19,7 +19,8 @@ if dpdk.found() # preloaded by tests/interop/network/test_port_faults.py
     dependencies: dpdk.partial_dependency(compile_args: true, includes: true),
     override_options: ['b_sanitize=none'])
   # Preloaded by tests/lab/card.py.
-  shared_module('card_driver', 'lab/card_driver/receive.c', 'lab/card_driver/setup.c',
+  shared_module('card_driver', 'lab/card_driver/quirks.c', 'lab/card_driver/receive.c',
+    'lab/card_driver/receive_ring.c', 'lab/card_driver/setup.c',
     'lab/card_driver/steering.c', 'lab/card_driver/transmit.c', name_prefix: '', c_args: dpdk_args,
     include_directories: root, dependencies: [dpdk, xxhash], override_options: ['b_sanitize=none'])
 endif

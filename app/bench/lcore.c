@@ -56,6 +56,7 @@ bench_lcore_open(struct bench_lcore *b, char error[BENCH_ERROR_MAX])
 		.pool = port->data_pool,
 		.control = port->control_pool,
 		.tx_tcp_checksum = port->plan.tx_tcp_checksum,
+		.refused = port->plan.refused,
 		.segmentation = {.mbufs_max = port->plan.tx_mbufs_max,
 				 .zero_copy = port->plan.tx_zero_copy,
 				 .may_drop = port->vhost.is_driver,

@@ -21,7 +21,7 @@ BUILDS = ROOT / "build" / "platforms"
 NEWEST_SUITE = "forky"  # the Debian release that has DPDK 25.11 and GCC 16
 LIBRARIES = ("libc6-dev", "libdpdk-dev", "libjemalloc-dev", "libxxhash-dev", "liblzf-dev",
              "libssl-dev", "liblua5.1-0-dev", "lua-bitop-dev", "libbsd-dev", "libsystemd-dev",
-             "libmd-dev", "libmnl-dev", "libbpf-dev", "libxdp-dev")
+             "libmd-dev", "libmnl-dev", "libbpf-dev", "libxdp-dev", "libpcap-dev")
 OPTIONS = ("-Dtests=false", "-Dwhole=false", "-Ddebug=false", "-Dwerror=true", "-Dmarch=")
 CONDA_TARGET = "x86_64-conda-linux-gnu"
 PATH = "PATH=/usr/local/bin:/usr/sbin:/usr/bin"

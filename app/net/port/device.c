@@ -125,13 +125,33 @@ offload_names(uint64_t rx, uint64_t tx, char text[PORT_ERROR_MAX])
 	return text[0] != '\0' ? text : " none";
 }
 
+static const char *
+refused_versions(const bool refused[ADDRESS_FAMILIES])
+{
+	if (!refused[ADDRESS_IPV6])
+		return "IPv4";
+	return refused[ADDRESS_IPV4] ? "IPv4 and IPv6" : "IPv6";
+}
+
+static void
+log_refusal(uint16_t id, const char *offload, const bool refused[ADDRESS_FAMILIES])
+{
+	if (refused[ADDRESS_IPV4] || refused[ADDRESS_IPV6])
+		log_notice("port %u: the driver refuses %s for %s, so the node does that itself",
+			   id, offload, refused_versions(refused));
+}
+
 void
 device_log_offloads(const struct port_device *device, const struct port_plan *plan)
 {
 	char used[PORT_ERROR_MAX], unused[PORT_ERROR_MAX];
+	uint64_t tx = (plan->tx_tcp_checksum ? RTE_ETH_TX_OFFLOAD_TCP_CKSUM : 0) |
+		      (plan->tx_mbufs_max > 0 ? RTE_ETH_TX_OFFLOAD_TCP_TSO : 0);
 	log_notice("port %u: offloads in use:%s%s; unused:%s", device->id,
-		   offload_names(plan->rx_offloads, plan->tx_offloads, used),
+		   offload_names(plan->rx_offloads, tx, used),
 		   plan->tx_zero_copy ? " zero-copy" : "",
 		   offload_names(device->info.rx_offload_capa & ~plan->rx_offloads,
-				 device->info.tx_offload_capa & ~plan->tx_offloads, unused));
+				 device->info.tx_offload_capa & ~tx, unused));
+	log_refusal(device->id, "tx-tcp-checksum", plan->refused.checksum);
+	log_refusal(device->id, "tcp-segmentation", plan->refused.segmentation);
 }

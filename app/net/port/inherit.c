@@ -53,6 +53,7 @@ struct inherited_port
 inherit_port(struct port *port, uint16_t queue, bool was_in_use)
 {
 	struct inherited_port inherited = {port, queue, -1, port->halted};
+	port->is_captured = false; /* its reader's thread has ended with the node */
 	if (inherited.is_lost)
 		return inherited;
 	poll_tap(port);

@@ -4,6 +4,7 @@ profiles = custom_target('profiles',
   command: [find_program('embed_profiles.py'), meson.project_source_root() / 'drivers-config', '@OUTPUT@', '@DEPFILE@'])
 libbpf = dependency('libbpf', version: '>=1.0')
 libxdp = dependency('libxdp')
+libpcap = dependency('libpcap')
 # libbpf reads the maps' definitions from the debug information. The instructions of v2 are those
 # that Linux 5.9 has. Debian keeps <asm/types.h> in a folder for each architecture.
 xdp_bpf = custom_target('xdp_bpf', input: 'xdp/sort.bpf.c', output: 'sort.bpf.o', depfile: 'sort.bpf.d',
@@ -15,14 +16,14 @@ xdp_bpf = custom_target('xdp_bpf', input: 'xdp/sort.bpf.c', output: 'sort.bpf.o'
 xdp_object = custom_target('xdp_object', input: xdp_bpf, output: 'xdp_object.c',
   command: [find_program('xdp/embed_object.py'), '@INPUT@', '@OUTPUT@'])
 port_lib = static_library('port', profiles, xdp_object,
-  files('bond.c', 'device.c', 'inherit.c', 'isolate.c', 'lazy_pool.c', 'port.c', 'port_kernel.c', 'port_plan.c', 'port_shared.c', 'port_watch.c', 'profile.c', 'rss.c', 'vhost.c', 'vlan.c',
+  files('bond.c', 'capture.c', 'device.c', 'inherit.c', 'isolate.c', 'lazy_pool.c', 'offload_probe.c', 'port.c', 'port_kernel.c', 'port_plan.c', 'port_shared.c', 'port_watch.c', 'profile.c', 'rss.c', 'vhost.c', 'vlan.c',
     'xdp/claims.c', 'xdp/flows.c', 'xdp/neighbours.c', 'xdp/program.c', 'xdp/router.c', 'xdp/sender.c',
     'xdp/support.c', 'xdp/syns.c', 'xdp/tracking.c', 'xdp/xdp.c', 'xdp/xsk.c'),
   include_directories: root,
   implicit_include_directories: false, # <xdp/xsk.h> is libxdp's
-  dependencies: [dpdk, libbpf, libxdp, proto_dep, sys_dep],
+  dependencies: [dpdk, libbpf, libpcap, libxdp, proto_dep, sys_dep],
   c_args: dpdk_args + whole + ['-DPROFILE_DIR="' + get_option('prefix') / get_option('datadir') / 'pollis/drivers-config"'])
-port_dep = declare_dependency(link_with: port_lib, dependencies: [libxdp, sys_dep])
+port_dep = declare_dependency(link_with: port_lib, dependencies: [libpcap, libxdp, sys_dep])
 install_subdir(meson.project_source_root() / 'drivers-config', install_dir: get_option('datadir') / 'pollis')
 
 # A program finds its profiles in ../share/pollis of its own folder: those of the build folder find the source's.

@@ -19,12 +19,15 @@
 
 #include "app/net/port/isolate.h"
 #include "app/net/port/lazy_pool.h"
+#include "app/net/port/offload_probe.h"
 #include "app/net/port/port_internal.h"
 #include "app/net/port/xdp/sender.h"
 #include "app/sys/memory/mapping.h"
+#include "app/sys/process/dpdk_compat.h"
 #include "app/sys/threads/clock.h"
 #include "app/sys/threads/log.h"
 #include "app/sys/threads/tsan.h"
+#include "proto/base/compiler.h"
 #include "proto/base/counter.h"
 #include "proto/base/number.h"
 #include "proto/inet/ipv6.h"
@@ -189,14 +192,16 @@ set_up_tx_queue(const struct port *port, uint16_t queue, struct rte_eth_txconf c
 }
 
 /* By default a full queue of ixgbe, igb or igc keeps its frames in the card's common buffer, where
- * they hold up those of all other queues. With one queue that buffer only adds room. */
+ * they hold up those of all other queues. With one queue that buffer only adds room. A queue drops
+ * frames only if they are counted, because nothing else would show the operator a short ring. */
 static int
 set_up_queues(struct port *port)
 {
 	const struct port_plan *plan = &port->plan;
 	struct rte_eth_dev_info info;
 	int rc = rte_eth_dev_info_get(port->id, &info);
-	if (rc == 0 && plan->queues > 1)
+	if (rc == 0 && plan->queues > 1 &&
+	    (DPDK_COUNTS_QUEUE_ERRORS || !port_drops_by_queue(&info)))
 		info.default_rxconf.rx_drop_en = 1;
 	/* rte_ethdev.h prescribes this order. */
 	for (uint16_t q = 0; q < plan->queues && rc == 0; q++)
@@ -331,9 +336,12 @@ wait_for_link(uint16_t port_id)
 /* Neighbour discovery uses a few multicast groups. A device whose filter does not take them is
  * asked for all groups. One that has neither function usually has no filter. */
 static void
-join_groups(const struct port *port)
+join_groups(struct port *port)
 {
+	pthread_mutex_lock(&port->service_lock);
 	struct packet_host host = {.ipv6 = port->plan.ipv6, .service_ipv6 = port->service_ipv6};
+	port->lacks_groups = false;
+	pthread_mutex_unlock(&port->service_lock);
 	struct address groups[MLD_GROUPS_MAX + 1] = {ipv6_all_nodes};
 	struct rte_ether_addr macs[countof(groups)];
 	memcpy(host.mac.bytes, port->mac, MAC_SIZE);
@@ -352,12 +360,28 @@ join_groups(const struct port *port)
 void
 port_set_service(struct port *port, struct address ipv6)
 {
-	if (address_equal(port->service_ipv6, ipv6))
+	if (address_equal(port->service_ipv6, ipv6) || port->uses_kernel || port->plan.isolated ||
+	    address_is_none(port->plan.ipv6))
 		return;
+	pthread_mutex_lock(&port->service_lock);
 	port->service_ipv6 = ipv6;
-	if (!port->uses_kernel && !port->halted && !port->plan.isolated &&
-	    !address_is_none(port->plan.ipv6))
+	port->lacks_groups = true;
+	pthread_mutex_unlock(&port->service_lock);
+	port_watch_hurry(&port->watch);
+}
+
+/* Since DPDK 26.07, iavf recovers from a reset without an event, and restores all but the table. */
+static void
+tend(void *device, bool was_reset)
+{
+	struct port *port = device;
+	pthread_mutex_lock(&port->service_lock);
+	bool lacks_groups = port->lacks_groups;
+	pthread_mutex_unlock(&port->service_lock);
+	if (lacks_groups)
 		join_groups(port);
+	if (was_reset && rss_restore(port->id, &port->plan, &port->rss))
+		log_notice("Port %u has reset itself. Its RSS table was written again", port->id);
 }
 
 /* A port may drop unicast frames for other addresses than its own, as net_tap does since DPDK
@@ -445,6 +469,7 @@ port_init(struct port *port, uint16_t id, int socket_id, const struct port_plan 
 	  uint16_t private_size, char error[PORT_ERROR_MAX])
 {
 	memset(port, 0, sizeof(*port));
+	pthread_mutex_init(&port->service_lock, NULL);
 	port->id = id;
 	port->plan = *plan;
 	port->socket_id = socket_id < 0 ? 0 : socket_id;
@@ -466,7 +491,7 @@ port_start(struct port *port, uint16_t port_id, const struct port_plan *plan, ui
 	int configured = configure_what_it_takes(port);
 	if (configured == 0) /* device_find() has reported what can fail here */
 		bond_read(port_id, &port->bond);
-	rc = finish_start(port, configured, error);
+	rc = finish_start(port, configured == 0 ? offload_probe(port) : configured, error);
 	if (rc < 0) {
 		if (configured == 0)
 			port_stop(port);
@@ -476,6 +501,8 @@ port_start(struct port *port, uint16_t port_id, const struct port_plan *plan, ui
 	rc = rte_eth_dev_info_get(port_id, &info);
 	if (rc == 0)
 		rc = port_watch_start(&port->watch, port_id, &info);
+	if (rc == 0)
+		port_watch_tend(&port->watch, tend, port);
 	for (uint16_t i = 0; i < port->bond.count && rc == 0; i++)
 		rc = port_watch_add_member(&port->watch, port->bond.members[i], !port->bond.lacp);
 	if (rc < 0)
@@ -548,15 +575,21 @@ port_stop(struct port *port)
 	rte_eth_dev_close(port->id);
 }
 
+void
+port_mark_long(const struct port *port, struct rte_mbuf *frame)
+{
+	bool ipv6 = (frame->ol_flags & RTE_MBUF_F_TX_IPV6) != 0;
+	frame->ol_flags = RTE_MBUF_F_TX_TCP_SEG | RTE_MBUF_F_TX_TCP_CKSUM |
+			  (ipv6 ? RTE_MBUF_F_TX_IPV6 : RTE_MBUF_F_TX_IPV4);
+	if (!ipv6 && (port->plan.tx_offloads & RTE_ETH_TX_OFFLOAD_IPV4_CKSUM))
+		frame->ol_flags |= RTE_MBUF_F_TX_IP_CKSUM;
+}
+
 bool
 port_prepare_long(void *port, struct rte_mbuf *frame)
 {
 	struct port *p = port;
-	bool ipv6 = (frame->ol_flags & RTE_MBUF_F_TX_IPV6) != 0;
-	frame->ol_flags = RTE_MBUF_F_TX_TCP_SEG | RTE_MBUF_F_TX_TCP_CKSUM |
-			  (ipv6 ? RTE_MBUF_F_TX_IPV6 : RTE_MBUF_F_TX_IPV4);
-	if (!ipv6 && (p->plan.tx_offloads & RTE_ETH_TX_OFFLOAD_IPV4_CKSUM))
-		frame->ol_flags |= RTE_MBUF_F_TX_IP_CKSUM;
+	port_mark_long(p, frame);
 	if (p->xdp != NULL) {
 		sender_prepare_long(frame);
 		return true;
@@ -571,6 +604,27 @@ port_prepare_long(void *port, struct rte_mbuf *frame)
 	bool prepared = !atomic_load(&p->halted) && rte_eth_tx_prepare(p->id, 0, &frame, 1) == 1;
 	atomic_fetch_sub(&p->preparing, 1);
 	return prepared;
+}
+
+NOINLINE uint16_t
+port_after_rx(struct port *port, uint16_t queue, struct rte_mbuf **frames, uint16_t count)
+{
+	if (atomic_load_explicit(&port->is_captured, memory_order_relaxed))
+		capture_frames(port, queue, frames, count, false);
+	if (port->vlan == 0)
+		return count;
+	uint16_t ours = vlan_untag(port->vlan, frames, count);
+	atomic_fetch_add_explicit(&port->alien, (uint64_t)(count - ours), memory_order_relaxed);
+	return ours;
+}
+
+NOINLINE void
+port_before_tx(struct port *port, uint16_t queue, struct rte_mbuf **frames, uint16_t count)
+{
+	if (port->vlan != 0)
+		vlan_tag(port->vlan, frames, count);
+	if (atomic_load_explicit(&port->is_captured, memory_order_relaxed))
+		capture_frames(port, queue, frames, count, true);
 }
 
 void

@@ -11,6 +11,7 @@
 #include <rte_ethdev.h>
 
 #include "app/net/port/bond.h"
+#include "app/net/port/capture.h"
 #include "app/net/port/port_plan.h"
 #include "app/net/port/port_watch.h"
 #include "app/net/port/rss.h"
@@ -22,6 +23,7 @@
 #define PORT_BACKLOG_MAX 1024
 #define PORT_ERROR_MAX   256
 
+struct capture;
 struct neighbour_feed;
 struct xdp;
 struct xdp_settings;
@@ -46,18 +48,22 @@ struct port {
 	struct port_plan plan; /* queues: as many as the device took in the end */
 	struct port_watch watch;
 	struct rss rss;
-	uint16_t vlan;              /* whose tag all frames have; 0: none */
-	_Atomic uint64_t alien;     /* frames dropped because they had another one, or none */
-	uint8_t mac[6];             /* a restart may change it, and then raises watch.came_up */
-	_Atomic bool halted;        /* from port_halt() until a restart has succeeded */
-	_Atomic unsigned preparing; /* lcores in port_prepare_long() */
+	uint16_t vlan;                /* whose tag all frames have; 0: none */
+	_Atomic uint16_t is_captured; /* as wide as vlan, so that one instruction joins them */
+	_Atomic uint64_t alien;       /* frames dropped because they had another one, or none */
+	uint8_t mac[6];               /* a restart may change it, and then raises watch.came_up */
+	_Atomic bool halted;          /* from port_halt() until a restart has succeeded */
+	_Atomic unsigned preparing;   /* lcores in port_prepare_long() */
 	_Atomic uint64_t restarts;
 	int socket_id;
 	struct rte_mempool *data_pool, *control_pool;
 	int rx_fds[PORT_QUEUES_MAX]; /* readable when frames wait; -1: not supported */
 	void (*tap_handler)(int);    /* net_tap: called before each burst (port.c) */
 	struct bond bond;
-	struct address service_ipv6; /* port_set_service() */
+	struct capture *capture;      /* NULL before capture_open() */
+	pthread_mutex_t service_lock; /* for the next two; never held in the driver */
+	struct address service_ipv6;  /* port_set_service() */
+	bool lacks_groups;            /* the driver has not been told of that address yet */
 	/* On a shared interface: a feed for each lcore, control's first. Else NULL. */
 	struct neighbour_feed *feeds;
 	struct port_queue queues[PORT_QUEUES_MAX];
@@ -82,7 +88,7 @@ int port_start_kernel(struct port *port, const struct port_plan *plan, uint16_t 
 /* Makes sure that the port receives these TCP ports, as xdp_claim(). Only a shared one can fail. */
 bool port_claim(struct port *port, const uint16_t *ports, char error[PORT_ERROR_MAX]);
 /* Lets the port receive neighbour discovery for this service address, which may be ADDRESS_NONE.
- * Main lcore. */
+ * The port's helper thread tells the driver soon afterwards. Main lcore. */
 void port_set_service(struct port *port, struct address ipv6);
 /* Closes the device, after all lcores have ended. The pools stay until EAL ends. */
 void port_stop(struct port *port);
@@ -109,6 +115,19 @@ port_has_device(const struct port *port)
 	return !port->uses_kernel || port->xdp != NULL;
 }
 
+/* True: frames need neither a tag nor a copy for a capture. */
+static inline bool
+port_is_plain(const struct port *port)
+{
+	return __builtin_expect(
+		(atomic_load_explicit(&port->is_captured, memory_order_relaxed) | port->vlan) == 0,
+		1);
+}
+
+/* What port_rx() and port_tx() do for other ports. A capture shows frames with their tags. */
+uint16_t port_after_rx(struct port *port, uint16_t queue, struct rte_mbuf **frames, uint16_t count);
+void port_before_tx(struct port *port, uint16_t queue, struct rte_mbuf **frames, uint16_t count);
+
 /* Returns the number of frames, which the caller owns, without their VLAN tag. Only one lcore at a
  * time may use a queue. */
 static inline uint16_t
@@ -117,11 +136,7 @@ port_rx(struct port *port, uint16_t queue, struct rte_mbuf **frames, uint16_t ma
 	uint16_t count = __builtin_expect(port->receive == NULL, 1)
 				 ? rte_eth_rx_burst(port->id, queue, frames, max)
 				 : port->receive(port, queue, frames, max);
-	if (__builtin_expect(port->vlan == 0, 1))
-		return count;
-	uint16_t ours = vlan_untag(port->vlan, frames, count);
-	atomic_fetch_add_explicit(&port->alien, (uint64_t)(count - ours), memory_order_relaxed);
-	return ours;
+	return port_is_plain(port) ? count : port_after_rx(port, queue, frames, count);
 }
 
 /* Any lcore: how many frames wait for the driver? The value may be old. */
@@ -157,8 +172,8 @@ static inline void
 port_tx(struct port *port, uint16_t queue, struct rte_mbuf **frames, uint16_t count)
 {
 	uint16_t sent = 0;
-	if (__builtin_expect(port->vlan != 0, 0))
-		vlan_tag(port->vlan, frames, count);
+	if (!port_is_plain(port))
+		port_before_tx(port, queue, frames, count);
 	if (__builtin_expect(port_backlog_count(port, queue) == 0, 1)) {
 		if (count == 0)
 			return;

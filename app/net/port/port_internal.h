@@ -10,6 +10,8 @@ int port_init(struct port *port, uint16_t id, int socket_id, const struct port_p
 int port_shared_restart(struct port *port, char error[PORT_ERROR_MAX]);
 
 void port_shared_stop(struct port *port);
+/* Sets the flags that ask the device to cut a frame into TCP segments. */
+void port_mark_long(const struct port *port, struct rte_mbuf *frame);
 /* Calls port->tap_handler, and then the driver. */
 uint16_t port_receive_from_tap(struct port *port, uint16_t queue, struct rte_mbuf **frames,
 			       uint16_t max);

@@ -9,6 +9,7 @@
 #include <stdint.h>
 
 #include "proto/base/address.h"
+#include "proto/inet/refused_offloads.h"
 
 struct rte_eth_dev_info;
 struct profile; /* app/net/port/profile.h: one file of drivers-config/ */
@@ -62,7 +63,8 @@ struct port_plan {
 	/* The most mbufs in a frame that the device cuts into TCP segments; 0: it does not. */
 	uint16_t tx_mbufs_max;
 	bool tx_zero_copy; /* such a frame may have mbufs that point anywhere into EAL's memory */
-	uint16_t tx_free_threshold; /* tx_free_thresh; 0: the driver's default */
+	struct refused_offloads refused; /* port_start() finds these (offload_probe.h) */
+	uint16_t tx_free_threshold;      /* tx_free_thresh; 0: the driver's default */
 	/* The most bytes in a frame that the device joins from TCP segments; 0: it has no such
 	 * setting, or does not. */
 	uint32_t rx_coalesced_max;

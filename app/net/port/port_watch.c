@@ -66,6 +66,12 @@ port_is_card(const struct rte_eth_dev_info *info)
 	return is_on_bus(info, "pci");
 }
 
+bool
+port_drops_by_queue(const struct rte_eth_dev_info *info)
+{
+	return strcmp(info->driver_name, "net_ixgbe") == 0;
+}
+
 static bool
 is_nic(uint16_t id)
 {
@@ -205,6 +211,10 @@ poll_port(struct port_watch *watch, uint64_t now_us)
 	else if (watch->probe == NULL)
 		has_stats = ask_driver(watch, &link, &stats);
 	log_news(watch, port_watch_take(watch, &link, has_stats ? &stats : NULL, now_us));
+	if (watch->tend != NULL && !atomic_load(&watch->recovering))
+		watch->tend(watch->device, has_stats && stats.ipackets < watch->received);
+	if (has_stats)
+		watch->received = stats.ipackets;
 }
 
 static void *
@@ -219,7 +229,8 @@ poll_each_second(void *port_watch)
 			poll_port(watch, (uint64_t)at.tv_sec * US_PER_S);
 		clock_gettime(CLOCK_MONOTONIC, &at); /* a slow poll must still release the mutex */
 		at.tv_sec++;
-		pthread_cond_clockwait(&watch->wake, &watch->driver, CLOCK_MONOTONIC, &at);
+		if (!atomic_exchange(&watch->is_hurried, false))
+			pthread_cond_clockwait(&watch->wake, &watch->driver, CLOCK_MONOTONIC, &at);
 	}
 	pthread_mutex_unlock(&watch->driver);
 	return NULL;
@@ -255,7 +266,7 @@ port_watch_start(struct port_watch *watch, uint16_t id, const struct rte_eth_dev
 {
 	*watch = (struct port_watch){
 		.id = id, .driver = PTHREAD_MUTEX_INITIALIZER, .wake = PTHREAD_COND_INITIALIZER};
-	watch->drops_by_queue = strcmp(info->driver_name, "net_ixgbe") == 0; /* with rx_drop_en */
+	watch->drops_by_queue = port_drops_by_queue(info);
 	int rc = start_thread(watch);
 	if (rc == 0)
 		listen_to(watch, id, info, false);
@@ -280,6 +291,22 @@ port_watch_start_probing(struct port_watch *watch, port_probe *probe, void *devi
 				     .driver = PTHREAD_MUTEX_INITIALIZER,
 				     .wake = PTHREAD_COND_INITIALIZER};
 	return start_thread(watch);
+}
+
+void
+port_watch_tend(struct port_watch *watch, port_tend *tend, void *device)
+{
+	pthread_mutex_lock(&watch->driver);
+	watch->tend = tend;
+	watch->device = device;
+	pthread_mutex_unlock(&watch->driver);
+}
+
+void
+port_watch_hurry(struct port_watch *watch)
+{
+	atomic_store(&watch->is_hurried, true);
+	pthread_cond_signal(&watch->wake);
 }
 
 void

@@ -42,6 +42,10 @@ enum port_news {
 /* Reads link and counters of a device that is no port of DPDK. */
 typedef void port_probe(void *device, struct rte_eth_link *link, struct rte_eth_stats *stats);
 
+/* Does other work with the driver, whose control functions only one thread at a time may call.
+ * was_reset: the device's counters have begun anew since the last poll. */
+typedef void port_tend(void *device, bool was_reset);
+
 struct watched_port {
 	uint16_t id;
 	char card[CARD_ADDRESS_MAX]; /* "": it is no PCI card */
@@ -54,8 +58,11 @@ struct port_watch {
 	struct watched_port ports[1 + BOND_MEMBERS_MAX]; /* the port, and a bond's members */
 	unsigned port_count;
 	port_probe *probe; /* NULL for a port of DPDK */
+	port_tend *tend;   /* may be NULL */
 	void *device;
-	bool drops_by_queue;         /* the driver counts a full ring in q_errors, not in imissed */
+	uint64_t received;           /* frames, at the last poll */
+	_Atomic bool is_hurried;     /* port_watch_hurry() */
+	bool drops_by_queue;         /* port_drops_by_queue() */
 	_Atomic enum port_loss loss; /* set by any thread, cleared by control */
 	_Atomic bool recovering;     /* the driver is busy with an error of its device */
 	pthread_t thread;
@@ -75,6 +82,8 @@ struct port_watch {
 
 /* True: the port is a PCI card. */
 bool port_is_card(const struct rte_eth_dev_info *info);
+/* True: with rx_drop_en, the driver counts a full ring in q_errors, not in imissed. */
+bool port_drops_by_queue(const struct rte_eth_dev_info *info);
 /* True: the port, or a member of its bond, is a PCI card or a device of Hyper-V's VMBus. */
 bool port_has_nic(uint16_t id, const struct bond *bond);
 /* Main lcore, after the port has started. The driver's callbacks keep the pointer to watch until
@@ -85,6 +94,10 @@ int port_watch_start(struct port_watch *watch, uint16_t id, const struct rte_eth
 int port_watch_add_member(struct port_watch *watch, uint16_t id, bool announces);
 /* As port_watch_start(), for a device that is no port of DPDK. */
 int port_watch_start_probing(struct port_watch *watch, port_probe *probe, void *device);
+/* From now on the thread calls tend after each poll of a port that works. */
+void port_watch_tend(struct port_watch *watch, port_tend *tend, void *device);
+/* Asks for the next poll now, and waits for nothing. In rare cases it comes at its usual time. */
+void port_watch_hurry(struct port_watch *watch);
 void port_watch_stop(struct port_watch *watch);
 /* Records a loss. A removal overrides any other one, and is final. For any thread. */
 void port_watch_lose(struct port_watch *watch, enum port_loss loss);

@@ -72,6 +72,24 @@ queue_of_entry(const struct port_plan *plan, unsigned entry)
 	return (uint16_t)(entry % plan->data_lcores % plan->queues);
 }
 
+/* Returns 1: it has our table; 0: another one; negative errno: it does not tell. */
+static int
+has_our_table(uint16_t port_id, const struct port_plan *plan, uint16_t size)
+{
+	struct rte_eth_rss_reta_entry64 groups[GROUPS_MAX] = {0};
+	for (unsigned i = 0; i < size; i++) {
+		groups[i / RTE_ETH_RETA_GROUP_SIZE].mask |= UINT64_C(1)
+							    << i % RTE_ETH_RETA_GROUP_SIZE;
+		groups[i / RTE_ETH_RETA_GROUP_SIZE].reta[i % RTE_ETH_RETA_GROUP_SIZE] = UINT16_MAX;
+	}
+	int rc = rte_eth_dev_rss_reta_query(port_id, groups, size);
+	for (unsigned i = 0; i < size && rc >= 0; i++)
+		if (groups[i / RTE_ETH_RETA_GROUP_SIZE].reta[i % RTE_ETH_RETA_GROUP_SIZE] !=
+		    queue_of_entry(plan, i))
+			return 0;
+	return rc < 0 ? rc : 1;
+}
+
 static enum rss_result
 program_table(uint16_t port_id, const struct port_plan *plan, uint16_t size)
 {
@@ -83,15 +101,18 @@ program_table(uint16_t port_id, const struct port_plan *plan, uint16_t size)
 			queue_of_entry(plan, i);
 	}
 	int written = rte_eth_dev_rss_reta_update(port_id, groups, size);
-	for (unsigned i = 0; i < GROUPS_MAX; i++)
-		memset(groups[i].reta, 0xff, sizeof(groups[i].reta));
-	if (rte_eth_dev_rss_reta_query(port_id, groups, size) < 0)
+	int has = has_our_table(port_id, plan, size);
+	if (has < 0)
 		return written == 0 ? RSS_UNREAD : RSS_OTHER_TABLE;
-	for (unsigned i = 0; i < size; i++)
-		if (groups[i / RTE_ETH_RETA_GROUP_SIZE].reta[i % RTE_ETH_RETA_GROUP_SIZE] !=
-		    queue_of_entry(plan, i))
-			return RSS_OTHER_TABLE;
-	return RSS_PROGRAMMED;
+	return has == 1 ? RSS_PROGRAMMED : RSS_OTHER_TABLE;
+}
+
+/* It reads first, because mlx5 restarts its queues for a new table, and lcores are using them. */
+bool
+rss_restore(uint16_t port_id, const struct port_plan *plan, const struct rss *rss)
+{
+	return rss->table != 0 && has_our_table(port_id, plan, rss->table) == 0 &&
+	       program_table(port_id, plan, rss->table) == RSS_PROGRAMMED;
 }
 
 /* mlx5 has as many entries as queues, if their number is a power of two. */

@@ -34,5 +34,8 @@ struct rss {
 int rss_configure(uint16_t port_id, const struct port_plan *plan, struct rte_eth_conf *conf);
 /* Programs the key and table of a started port, and returns what the device has accepted. */
 struct rss rss_program(uint16_t port_id, const struct port_plan *plan);
+/* Writes the table again if it was ours, and the device now shows another one. Returns whether it
+ * has done so. */
+bool rss_restore(uint16_t port_id, const struct port_plan *plan, const struct rss *rss);
 /* Returns a text for the log that says how the device spreads connections. */
 const char *rss_result_text(enum rss_result result);

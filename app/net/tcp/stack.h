@@ -29,6 +29,7 @@
 #include "proto/inet/conn_figures.h"
 #include "proto/inet/nd.h"
 #include "proto/inet/packet.h"
+#include "proto/inet/refused_offloads.h"
 #include "proto/inet/tcp.h"
 
 #define CONN_DIRECT_MAX  (256u * 1024)
@@ -53,6 +54,7 @@ struct stack_config {
 	uint32_t sent_mbufs_kept;    /* of pool: an idle driver may keep so many */
 	bool tx_tcp_checksum;        /* the device completes it */
 	bool rx_checksums_ignored;   /* we verify them, whatever the device says */
+	struct refused_offloads refused;
 	struct stack_segmentation segmentation;
 	/* Holds received bytes while mbufs run short; the stack uses it only inside calls of its
 	 * user. NULL, for a user that reads all in the turn of its arrival: they stay in mbufs. */

@@ -153,6 +153,14 @@ refuse(struct conn *conn, const struct tcp_emit *emit)
 	return BUILT_NO_MBUF;
 }
 
+static inline bool
+device_sums(const struct conn *conn)
+{
+	const struct stack_config *config = &conn->stack->config;
+	return config->tx_tcp_checksum &&
+	       !config->refused.checksum[address_family(conn->head.remote_address)];
+}
+
 /* m has the segment's payload. */
 static ALWAYS_INLINE enum built
 finish(struct conn *conn, const struct tcp_emit *emit, struct rte_mbuf *m, struct rte_mbuf **out)
@@ -161,8 +169,7 @@ finish(struct conn *conn, const struct tcp_emit *emit, struct rte_mbuf *m, struc
 	counter_add(&stack->counters.retransmits, emit->retransmit);
 	counter_add(&stack->counters.resets_sent, (emit->head.flags & TCP_RST) != 0);
 	stack->payload.writes += emit->head.payload_len > 0;
-	bool offload =
-		stack->config.tx_tcp_checksum && emit->head.payload_len >= OFFLOAD_PAYLOAD_MIN;
+	bool offload = emit->head.payload_len >= OFFLOAD_PAYLOAD_MIN && device_sums(conn);
 	write_headers(stack, m, peer_of(conn), &emit->head,
 		      offload ? PACKET_SUM_OFFLOADED : PACKET_SUM_COMPLETE);
 	if (!neighbour_resolve_conn(conn, m))
@@ -329,7 +336,8 @@ build_copy(struct conn *conn, struct tcp_emit *emit, struct rte_mbuf **out)
 	const struct stack *stack = conn->stack;
 	uint16_t len = emit->head.payload_len;
 	if (stack_segments(stack) && len == conn->tcp.snd_mss && len >= LONG_MSS_MIN &&
-	    !stack->scarce_mbufs && !avoids_long(conn))
+	    !stack->scarce_mbufs && !avoids_long(conn) &&
+	    !stack->config.refused.segmentation[address_family(conn->head.remote_address)])
 		return build_long(conn, emit, out);
 	enum built built = build_segment(conn, emit, out);
 	return built == BUILT_FRAME && len == conn->tcp.snd_mss ? BUILT_FULL : built;
@@ -391,7 +399,7 @@ build_run(struct conn *conn, struct tcp_emit *emit, struct rte_mbuf **out, uint3
 		conn_copy_queued(conn, from + i * mss, mss,
 				 (uint8_t *)out[i]->buf_addr + CHUNK_PAYLOAD_OFFSET);
 	}
-	if (!stack->config.tx_tcp_checksum)
+	if (!device_sums(conn))
 		for (uint16_t i = 0; i < count; i++)
 			complete_checksum(out[i]);
 	stack->payload.writes += count;

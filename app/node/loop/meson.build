@@ -1,5 +1,5 @@
 loop_lib = static_library('loop',
-  files('control.c', 'control_calls.c', 'control_requests.c', 'data.c', 'hangs.c', 'kernel_ports.c',
+  files('capture_request.c', 'control.c', 'control_calls.c', 'control_requests.c', 'data.c', 'hangs.c', 'kernel_ports.c',
     'listeners.c', 'memory_watch.c', 'node.c', 'node_info.c', 'repl_log.c', 'rewrite.c',
     'risk_table.c', 'risks.c', 'set_join.c', 'telemetry.c'),
   include_directories: root,

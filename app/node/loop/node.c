@@ -74,6 +74,7 @@ stack_settings(struct local_node *node, unsigned lcore, struct stack_config *out
 		.sent_mbufs_kept = port->plan.sent_mbufs_kept,
 		/* The device would give a deliberately corrupted frame a correct checksum. */
 		.tx_tcp_checksum = port->plan.tx_tcp_checksum && !impaired,
+		.refused = port->plan.refused,
 		.rx_checksums_ignored = port->plan.rx_checksums_ignored,
 		.segmentation = {.mbufs_max = impaired ? 0 : port->plan.tx_mbufs_max,
 				 .zero_copy = zero_copy,

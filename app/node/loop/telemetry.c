@@ -20,6 +20,7 @@
 
 #include "app/db/store/slot_table.h"
 #include "app/node/cluster/cluster_node.h"
+#include "app/node/loop/capture_request.h"
 #include "app/node/loop/node.h"
 #include "app/sys/process/dpdk_compat.h"
 
@@ -242,6 +243,18 @@ report_slots(const char *, const char *params, struct rte_tel_data *out)
 	return end_reading(0);
 }
 
+static int
+report_capture(const char *, const char *params, struct rte_tel_data *out)
+{
+	const struct local_node *node = begin_reading();
+	rte_tel_data_start_dict(out);
+	if (node != NULL)
+		capture_request_run(node->wire.port, params, out);
+	else
+		rte_tel_data_add_dict_string(out, "error", "the node is shutting down");
+	return end_reading(0);
+}
+
 static const struct {
 	const char *command;
 	telemetry_cb report;
@@ -257,6 +270,7 @@ static const struct {
 	 "Returns dropped packets by reason, summed over all lcores. No parameters"},
 	{"/pollis/slots", report_slots,
 	 "Slot ownership: first last state endpoint. Parameters: int first"},
+	{"/pollis/capture", report_capture, "Streams packets to pollis-capture. Use that tool"},
 };
 
 int
@@ -273,9 +287,10 @@ telemetry_open(struct local_node *node)
 void
 telemetry_close(void)
 {
-	/* EAL ends the telemetry thread in rte_eal_cleanup(), after the node is gone. Callbacks
-	 * never block, so this wait is short. */
-	atomic_store(&shared()->node, NULL);
+	/* EAL ends the telemetry thread in rte_eal_cleanup(), after the node is gone. Only a
+	 * capture blocks, and that is cancelled, so this wait is short. */
+	struct local_node *node = atomic_exchange(&shared()->node, NULL);
+	capture_cancel(node->wire.port);
 	while (atomic_load(&shared()->readers) > 0)
 		rte_delay_us_sleep(CLOSE_POLL_US);
 }

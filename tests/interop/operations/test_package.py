@@ -96,18 +96,13 @@ def test_keys_outlive_an_upgrade_and_a_removal_of_the_package():
 
 
 def test_pollis_capture_records_the_packets_of_the_service():
-    """A node with hugepages, whose folder is user pollis's, as the head of the unit says."""
-    require("dpdk-dumpcap")
+    """A node with hugepages and --in-memory, as the head of the unit says."""
     with Hugepages(512):
         _, manager = install()
-        os.makedirs(f"{COPY}/dev/hugepages", exist_ok=True)
-        run("mount", "-t", "hugetlbfs", "none", f"{COPY}/dev/hugepages")
-        on_copy("chown", "pollis", "/dev/hugepages")
-        on_copy("sed", "-i", "s/--no-huge -m 1024/-m 384/", "/etc/pollis/pollis.conf")
+        on_copy("sed", "-i", "s/--no-huge -m 1024/--in-memory -m 384/", "/etc/pollis/pollis.conf")
         with manager, Node(command=as_the_unit_says) as lab:
             dumping = subprocess.Popen(["chroot", COPY, "pollis-capture", "--seconds", "3", "/tmp/packets"], stdout=subprocess.PIPE, stderr=subprocess.STDOUT)
             wait_until(lambda: lab.cli("ECHO", "a-word-to-be-found") and dumping.poll() is not None, "pollis-capture ends", 60, every=0.1)
             lab.kill(signal.SIGTERM)
-        run("umount", f"{COPY}/dev/hugepages")
     with open(f"{COPY}/tmp/packets", "rb") as f:
         check(b"a-word-to-be-found" in f.read(), f"pollis-capture: {dumping.stdout.read()}")

@@ -1,20 +1,12 @@
-"""A node as DPDK's own tools see it: dpdk-telemetry.py reads /pollis/..., app/tools/slots the ownership table, app/tools/capture packets.
-
-Capturing needs memory that processes share: hugepages and a hugetlbfs, mounted for the test.
-A node that shares none says so in its log, and app/tools/capture in its error.
-"""
+"""A node as DPDK's own tools see it: dpdk-telemetry.py reads /pollis/..., and app/tools/slots the ownership table."""
 import json
-import os
 import re
 import subprocess
 import tempfile
 
-import pytest
-
-from lab import ROOT, Hugepages, Node, check, require, run, wait_until
+from lab import ROOT, Node, check, require
 
 TELEMETRY = "/usr/bin/dpdk-telemetry.py"
-HUGE_MB = 800
 SLOT_COUNT = 16384
 
 
@@ -63,48 +55,8 @@ def check_slots(lab):
     check(slots(lab).returncode == 0, "app/tools/slots fails")
 
 
-def check_capture(lab, folder):
-    path = f"{folder}/packets.pcapng"
-    capture = subprocess.Popen([f"{ROOT}/app/tools/capture", "--file-prefix", lab.name, "--seconds", "3", path],
-                               stdout=subprocess.PIPE, stderr=subprocess.STDOUT, text=True)
-    wait_until(lambda: lab.cli("SET", "captured-key", "captured-value") and capture.poll() is not None,
-               "app/tools/capture ends", 30)
-    out = capture.communicate(timeout=30)[0]
-    check(capture.returncode == 0 and "captured to" in out, f"app/tools/capture: {out}")
-    with open(path, "rb") as f:
-        data = f.read()
-    check(data[:4] == b"\x0a\x0d\x0d\x0a", "not a pcapng file")
-    check(data.count(b"captured-key") >= 5, "received packets are missing")
-    check(data.count(b"+OK\r\n") >= 5, "sent packets are missing")
-    check(lab.cli("PING") == b"PONG\n", "the node has suffered")
-
-
 def test_telemetry_and_scripts_slots_show_the_node():
     require(TELEMETRY)
     with tempfile.TemporaryDirectory() as folder, Node("--cluster-enabled", "yes", "--dir", folder) as lab:
         check_telemetry(lab)
         check_slots(lab)
-
-
-def test_a_node_without_shared_memory_says_that_it_cannot_be_captured():
-    require("dpdk-dumpcap")
-    with Node() as lab:
-        check("packets cannot be captured: EAL shares no memory" in lab.log(), lab.log())
-        capture = subprocess.run([f"{ROOT}/app/tools/capture", "--file-prefix", "nosuch", "/dev/null"], capture_output=True, text=True,
-                                 check=False, timeout=20)
-        check(capture.returncode == 1 and "cannot attach to a node" in capture.stderr, capture.stderr)
-
-
-@pytest.mark.alone
-def test_scripts_capture_records_both_directions():
-    require("dpdk-dumpcap")
-    with Hugepages(HUGE_MB), tempfile.TemporaryDirectory(prefix="pollis-telemetry") as folder:
-        huge_dir = f"{folder}/huge"
-        os.mkdir(huge_dir)
-        run("mount", "-t", "hugetlbfs", "none", huge_dir)
-        try:
-            with Node(huge_dir=huge_dir, memory=512) as lab:
-                check("packets can be captured" in lab.log(), lab.log())
-                check_capture(lab, folder)
-        finally:
-            run("umount", huge_dir)

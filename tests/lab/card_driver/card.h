@@ -6,12 +6,16 @@
  *     steering.c   RSS, with the key and the table that the node has set
  *     transmit.c   a ring that keeps sent mbufs; checksums and TSO
  *     receive.c    padding, checksum flags and LRO
+ *     quirks.c, receive_ring.c   what POLLIS_CARD_QUIRKS adds (enum card_quirk)
  *
  * Its limits are those of Intel's 700 series and its driver iavf, which has no LRO. Where a card
  * would hang, or send other bytes than it was given, this one ends the node with card_fault().
+ * If the file that POLLIS_CARD_RESET names appears, it resets its counters and its RSS table
+ * without an event, as iavf does since DPDK 26.07, and deletes the file.
  * Unlike a card, it wakes a sleeping lcore, so that many nodes can share two cores.
  */
 #pragma once
+#include <dlfcn.h>
 #include <stdint.h>
 
 #include <rte_ethdev.h>
@@ -23,6 +27,19 @@
 #define CARD_TABLE_SIZE  64
 #define CARD_BUFFERS_MAX 8 /* of one frame on the wire */
 
+#define REAL(name) ((typeof(&(name)))dlsym(RTLD_NEXT, #name))
+
+/* A frame with an offload that the card refuses leaves with its checksum unfinished. */
+enum card_quirk {
+	QUIRK_IPV4_ONLY,   /* it refuses transmit offloads for IPv6, as Amazon's ENA does */
+	QUIRK_NO_OFFLOADS, /* it refuses all that it reports */
+	QUIRK_ZERO_SUM,    /* rte_eth_tx_prepare() must clear the TCP checksum field */
+	QUIRK_UNSURE,      /* it calls correct checksums UNKNOWN or BAD, in turn */
+	QUIRK_RX_RING,     /* receive_ring.c */
+	QUIRK_MAILBOX,     /* its counters are slow to read, and it logs its multicast groups */
+	QUIRK_COUNT,
+};
+
 struct card_rss {
 	uint64_t types;
 	uint8_t key[CARD_KEY_SIZE];
@@ -33,7 +50,8 @@ struct card {
 	struct rte_eth_conf conf; /* as the node has asked for it */
 	struct card_rss rss;
 	uint16_t queues;
-	void *rings[CARD_QUEUES];
+	bool has[QUIRK_COUNT];
+	void *rings[CARD_QUEUES], *receive_rings[CARD_QUEUES];
 	struct rte_eth_fp_ops tap;
 };
 
@@ -41,6 +59,9 @@ extern struct card card;
 
 /* Appends a line to the file that POLLIS_CARD_LOG names, or else to stderr, and aborts. */
 [[noreturn]] void card_fault(const char *format, ...) __attribute__((format(printf, 1, 2)));
+
+bool card_refuses(const struct rte_mbuf *m);
+void card_forget_table(uint16_t port_id);
 
 /* Makes the kernel choose the tap's queue for each frame as rss says. tap: any of its queues. */
 void steering_load(int tap, const struct card_rss *rss);
@@ -52,6 +73,12 @@ void ring_empty(void *ring);
 uint16_t card_transmit(void *ring, struct rte_mbuf **frames, uint16_t count);
 uint16_t card_prepare(void *ring, struct rte_mbuf **frames, uint16_t count);
 uint16_t card_receive(void *tap_queue, struct rte_mbuf **frames, uint16_t max);
+
+/* Returns false if the node's pool has too few mbufs. */
+bool receive_rings_fill(void);
+void receive_rings_empty(void);
+/* Replaces the tap's mbufs by those of the ring, and returns how many there were. */
+uint16_t receive_ring_take(void *tap_queue, struct rte_mbuf **frames, uint16_t count);
 
 /* ip is the header of either version. With RTE_MBUF_F_TX_TCP_SEG, the sum omits the length. */
 static inline uint16_t

@@ -114,12 +114,27 @@ join(struct rte_mbuf *frame, struct parts *first, struct rte_mbuf *m, const stru
 	set_ip_length(first->ip, frame->pkt_len - RTE_ETHER_HDR_LEN);
 }
 
+/* ethdev lets a driver say nothing of a frame. Some cards also report errors that are none.
+ * A joined frame keeps its flags, because nobody else could verify it. */
+static void
+doubt(struct rte_mbuf *m)
+{
+	static thread_local unsigned frames;
+	if (m->nb_segs > 1)
+		return;
+	m->ol_flags &= ~(RTE_MBUF_F_RX_IP_CKSUM_MASK | RTE_MBUF_F_RX_L4_CKSUM_MASK);
+	if (frames++ % 2 == 0)
+		m->ol_flags |= RTE_MBUF_F_RX_IP_CKSUM_BAD | RTE_MBUF_F_RX_L4_CKSUM_BAD;
+}
+
 uint16_t
 card_receive(void *tap_queue, struct rte_mbuf **frames, uint16_t max)
 {
 	const bool joins = (card.conf.rxmode.offloads & RTE_ETH_RX_OFFLOAD_TCP_LRO) != 0;
 	uint16_t count = card.tap.rx_pkt_burst(tap_queue, frames, max), kept = 0;
 	struct parts last = {.tcp = NULL};
+	if (card.has[QUIRK_RX_RING])
+		count = receive_ring_take(tap_queue, frames, count);
 	for (uint16_t i = 0; i < count; i++) {
 		struct rte_mbuf *m = frames[i];
 		pad(m);
@@ -134,5 +149,7 @@ card_receive(void *tap_queue, struct rte_mbuf **frames, uint16_t max)
 			last = p;
 		}
 	}
+	for (uint16_t i = 0; i < kept && card.has[QUIRK_UNSURE]; i++)
+		doubt(frames[i]);
 	return kept;
 }

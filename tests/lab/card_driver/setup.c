@@ -2,7 +2,6 @@
  * below it gets the same queues, and no offloads. */
 #include "tests/lab/card_driver/card.h"
 
-#include <dlfcn.h>
 #include <errno.h>
 #include <fcntl.h>
 #include <stdarg.h>
@@ -12,8 +11,6 @@
 #include <unistd.h>
 
 #include <rte_malloc.h>
-
-#define REAL(name) ((typeof(&(name)))dlsym(RTLD_NEXT, #name))
 
 #define RX_OFFLOADS                                                                                \
 	(RTE_ETH_RX_OFFLOAD_IPV4_CKSUM | RTE_ETH_RX_OFFLOAD_TCP_CKSUM |                            \
@@ -88,6 +85,20 @@ steer(uint16_t port_id)
 		steering_load(rte_eth_dev_rx_intr_ctl_q_get_fd(port_id, 0), &card.rss);
 }
 
+static void
+set_first_table(void)
+{
+	for (unsigned i = 0; i < CARD_TABLE_SIZE; i++)
+		card.rss.table[i] = (uint16_t)(i * card.queues / CARD_TABLE_SIZE);
+}
+
+void
+card_forget_table(uint16_t port_id)
+{
+	set_first_table();
+	steer(port_id);
+}
+
 int
 rte_eth_dev_rss_hash_update(uint16_t port_id, struct rte_eth_rss_conf *rss_conf)
 {
@@ -155,8 +166,7 @@ rte_eth_dev_configure(uint16_t port_id, uint16_t nb_rx_queue, uint16_t nb_tx_que
 	card.rss.types = 0;
 	for (unsigned i = 0; i < CARD_KEY_SIZE; i++)
 		card.rss.key[i] = (uint8_t)(151 * i + 7);
-	for (unsigned i = 0; i < CARD_TABLE_SIZE; i++)
-		card.rss.table[i] = (uint16_t)(i * card.queues / CARD_TABLE_SIZE);
+	set_first_table();
 	if (eth_conf->rxmode.mq_mode == RTE_ETH_MQ_RX_RSS &&
 	    take_key(&eth_conf->rx_adv_conf.rss_conf) < 0)
 		return -EINVAL;
@@ -202,7 +212,7 @@ int
 rte_eth_dev_start(uint16_t port_id)
 {
 	struct rte_eth_fp_ops *ops = &rte_eth_fp_ops[port_id];
-	int rc = REAL(rte_eth_dev_start)(port_id);
+	int rc = receive_rings_fill() ? REAL(rte_eth_dev_start)(port_id) : -ENOMEM;
 	if (rc < 0 || ops->tx_pkt_burst == card_transmit)
 		return rc;
 	card.tap = *ops;
@@ -221,5 +231,7 @@ rte_eth_dev_stop(uint16_t port_id)
 	for (unsigned q = 0; q < CARD_QUEUES && rc == 0; q++)
 		if (card.rings[q] != NULL)
 			ring_empty(card.rings[q]);
+	if (rc == 0)
+		receive_rings_empty();
 	return rc;
 }

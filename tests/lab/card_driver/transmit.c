@@ -162,7 +162,8 @@ check_offloads(const struct rte_mbuf *m)
 	    (sums_ip ? !ipv4 || ip->hdr_checksum != 0 : ipv4 && is_long(m)))
 		card_fault("flags %#lx do not suit the IP header", flags);
 	if ((flags & (l4 | RTE_MBUF_F_TX_TCP_SEG)) != 0 &&
-	    (m->l4_len != 4u * (tcp->data_off >> 4) || tcp->cksum != pseudo_header_sum(ip, flags)))
+	    (m->l4_len != 4u * (tcp->data_off >> 4) ||
+	     tcp->cksum != (card.has[QUIRK_ZERO_SUM] ? 0 : pseudo_header_sum(ip, flags))))
 		card_fault("the TCP header lacks the sum of its pseudo header, or l4_len is wrong");
 }
 
@@ -206,7 +207,7 @@ put_on_wire(const struct ring *ring, const struct rte_mbuf *m, uint8_t *bytes, u
 		ip->hdr_checksum = 0;
 		ip->hdr_checksum = rte_ipv4_cksum(ip);
 	}
-	if (m->ol_flags & (RTE_MBUF_F_TX_TCP_CKSUM | RTE_MBUF_F_TX_TCP_SEG)) {
+	if ((m->ol_flags & (RTE_MBUF_F_TX_TCP_CKSUM | RTE_MBUF_F_TX_TCP_SEG)) && !card_refuses(m)) {
 		tcp->cksum = 0;
 		tcp->cksum = tcp_checksum(ip, tcp, len - m->l2_len - m->l3_len);
 	}
@@ -288,6 +289,13 @@ card_prepare(void *ring, struct rte_mbuf **frames, uint16_t count)
 			rte_errno = EINVAL;
 			return i;
 		}
+		if (card_refuses(m)) {
+			rte_errno = ENOTSUP;
+			return i;
+		}
+		if (card.has[QUIRK_ZERO_SUM] && (m->ol_flags & RTE_MBUF_F_TX_TCP_CKSUM) != 0)
+			rte_pktmbuf_mtod_offset(m, struct rte_tcp_hdr *, m->l2_len + m->l3_len)
+				->cksum = 0;
 	}
 	return count;
 }
