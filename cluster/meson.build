@@ -2,6 +2,8 @@
 cluster_sources = files(
   'address/choice.c',
   'address/holder.c',
+  'address/naming.c',
+  'address/standing.c',
   'commands/command.c',
   'commands/command_debug.c',
   'commands/command_help.c',

@@ -32,7 +32,8 @@ wishes_equal(const struct service_wish *a, const struct service_wish *b)
 {
 	return service_address_equal(&a->address, &b->address) &&
 	       (!service_address_exists(&a->address) ||
-		(a->port == b->port && a->tls_port == b->tls_port));
+		(a->port == b->port && a->tls_port == b->tls_port &&
+		 strcmp(a->name, b->name) == 0));
 }
 
 static bool
@@ -49,12 +50,12 @@ tell_all(struct choice *choice)
 }
 
 bool
-choice_is_idle(const struct choice *choice, const struct service_wish *wish)
+choice_is_idle(const struct choice *choice, const struct service_address *wished)
 {
 	for (unsigned i = 0; i < CHOICE_MEMBERS_MAX; i++)
 		if (choice->members[i].heard_ms != 0)
 			return false;
-	return !is_talking(choice) && !service_address_exists(&wish->address);
+	return !is_talking(choice) && !service_address_exists(wished);
 }
 
 unsigned
@@ -92,11 +93,15 @@ choice_on_status(struct choice *choice, unsigned place, const struct service_sta
 	tell_all(choice);
 }
 
+/* Heartbeats can be half a node timeout apart, so only an unanswered one shows an absence. */
 static bool
 is_running(const struct choice_member *m, const struct node *n, uint64_t now_ms)
 {
-	return is_heard(m, now_ms) || (n->out_up && !node_has(n, NODE_PFAIL | NODE_FAIL) &&
-				       elapsed(n->data_received_ms, now_ms) < CHOICE_FRESH_MS);
+	bool is_silent =
+		n->ping_sent_ms != 0 &&
+		elapsed(greater(n->ping_sent_ms, n->data_received_ms), now_ms) >= CHOICE_FRESH_MS;
+	return is_heard(m, now_ms) ||
+	       (n->out_up && !node_has(n, NODE_PFAIL | NODE_FAIL) && !is_silent);
 }
 
 /* With all, a member that is down differs too. */
@@ -130,21 +135,65 @@ is_agreed(const struct choice *choice, const struct cluster *c, uint64_t now_ms)
 	for (unsigned i = 0; i < CHOICE_MEMBERS_MAX; i++)
 		hears_one |= is_heard(&choice->members[i], now_ms);
 	bool is_used = service_address_exists(&choice->own.choice.address);
-	return (hears_one || is_used) && find_differing(choice, c, is_used, now_ms) == nullptr;
+	bool is_founded = !c->config.is_replica_set && node_votes(&c->nodes[0]);
+	return (hears_one || is_used || is_founded) &&
+	       find_differing(choice, c, is_used, now_ms) == nullptr;
 }
 
 static void
-decide(struct choice *choice, const struct service_address *address, bool is_probed)
+renumber(struct choice *choice)
 {
-	choice->own.choice =
-		(struct service_choice){*address, choice->own.choice.number + 1, is_probed};
+	choice->own.choice.number++;
 	tell_all(choice);
+}
+
+static void
+decide(struct choice *choice)
+{
+	const struct service_wish *wish = &choice->own.wish;
+	struct service_choice *used = &choice->own.choice;
+	used->is_probed &= service_address_equal(&used->address, &wish->address);
+	used->address = wish->address;
+	memcpy(used->name, wish->name, sizeof(used->name));
+	renumber(choice);
 }
 
 void
 choice_note_probed(struct choice *choice)
 {
-	decide(choice, &choice->own.choice.address, true);
+	choice->own.choice.is_probed = true;
+	renumber(choice);
+}
+
+void
+choice_note_clients(struct choice *choice, bool has_clients)
+{
+	if (choice->own.has_clients != has_clients)
+		tell_all(choice);
+	choice->own.has_clients = has_clients;
+}
+
+bool
+choice_hears_of_clients(const struct choice *choice, const struct cluster *c, uint64_t now_ms)
+{
+	for (unsigned i = 0; i < CHOICE_MEMBERS_MAX; i++) {
+		const struct choice_member *m = &choice->members[i];
+		const struct node *n = m->status.has_clients ? node_of(m, c) : nullptr;
+		if (n != nullptr && n->out_up && is_heard(m, now_ms))
+			return true;
+	}
+	return false;
+}
+
+void
+choice_follow_shard(struct choice *choice, const struct cluster *c, bool holds)
+{
+	const struct node *me = &c->nodes[0];
+	if (node_id_equal(&choice->shard, &me->shard_id))
+		return;
+	if (!holds || !node_is_primary(me))
+		*choice = (struct choice){};
+	choice->shard = me->shard_id;
 }
 
 /* Two primaries may have used one number, if the first was cut off before it could tell it. */
@@ -155,11 +204,26 @@ is_number_shared(const struct choice *choice)
 	for (unsigned i = 0; i < CHOICE_MEMBERS_MAX; i++) {
 		const struct service_choice *other = &choice->members[i].status.choice;
 		if (own->number != 0 && other->number == own->number &&
-		    (other->is_probed != own->is_probed ||
+		    (other->is_probed != own->is_probed || strcmp(other->name, own->name) != 0 ||
 		     !service_address_equal(&other->address, &own->address)))
 			return true;
 	}
 	return false;
+}
+
+/* A cluster may have thousands of nodes, so they are not visited in each turn. */
+static void
+follow_members(struct choice *choice, const struct cluster *c, uint64_t now_ms)
+{
+	for (unsigned i = 0; i < CHOICE_MEMBERS_MAX; i++)
+		if (choice->members[i].in_use && node_of(&choice->members[i], c) == nullptr)
+			choice->members[i] = (struct choice_member){};
+	if (choice->view_version == c->version && now_ms < choice->scan_at_ms)
+		return;
+	choice->view_version = c->version;
+	choice->scan_at_ms = now_ms + CLUSTER_TICK_MS;
+	for (uint32_t node = 1; node < c->high; node++)
+		choice_place_of(choice, c, node);
 }
 
 void
@@ -167,20 +231,18 @@ choice_run(struct choice *choice, const struct cluster *c, const struct service_
 	   bool may_speak, uint64_t now_ms)
 {
 	const struct service_choice *used = &choice->own.choice;
-	for (unsigned i = 0; i < CHOICE_MEMBERS_MAX; i++)
-		if (choice->members[i].in_use && node_of(&choice->members[i], c) == nullptr)
-			choice->members[i] = (struct choice_member){};
-	for (uint32_t node = 1; node < c->high; node++)
-		choice_place_of(choice, c, node);
+	follow_members(choice, c, now_ms);
 	if (!wishes_equal(wish, &choice->own.wish))
 		tell_all(choice);
 	choice->own.wish = *wish;
 	if (!may_speak)
 		return;
-	if (!service_address_equal(&wish->address, &used->address) && is_agreed(choice, c, now_ms))
-		decide(choice, &wish->address, false);
+	bool differs = !service_address_equal(&wish->address, &used->address) ||
+		       strcmp(wish->name, used->name) != 0;
+	if (differs && is_agreed(choice, c, now_ms))
+		decide(choice);
 	else if (is_number_shared(choice))
-		decide(choice, &used->address, used->is_probed);
+		renumber(choice);
 }
 
 /* A light header ends a link that its receiver has not bound to the sender. A node's own link is

@@ -9,7 +9,10 @@
  *   the same wish.
  * - Rule "The absent do not delay a start". Nothing is stored, so a shard whose members have all
  *   restarted begins anew. It then needs its address even if one member stays down. But a
- *   founder, which knows of no member yet, waits for one.
+ *   founder, which knows of no member yet, waits for one. In a cluster it waits for one or for a
+ *   slot, since it may be about to become a replica.
+ * - Rule "The choice stays with its shard". A node that changes its shard forgets the choice. Only
+ *   a holder whose shard gets another id, as by CLUSTER RESET, keeps it.
  *
  * A node without a wish that knows of no choice sends nothing, and so counts as differing.
  */
@@ -37,11 +40,15 @@ struct choice_member {
 
 struct choice { /* all zero at first */
 	struct service_status own;
+	struct node_id shard;
+	uint64_t view_version, scan_at_ms; /* of the last search for members, and the next */
 	struct choice_member members[CHOICE_MEMBERS_MAX];
 };
 
 /* Returns whether the node has nothing to do until it gets a wish, or hears of one. */
-bool choice_is_idle(const struct choice *choice, const struct service_wish *wish);
+bool choice_is_idle(const struct choice *choice, const struct service_address *wished);
+/* Call it in each turn, and before a status is taken. */
+void choice_follow_shard(struct choice *choice, const struct cluster *c, bool holds);
 /* Follows the view and the wish, and decides if that is due. Call it in each turn. */
 void choice_run(struct choice *choice, const struct cluster *c, const struct service_wish *wish,
 		bool may_speak, uint64_t now_ms);
@@ -51,6 +58,9 @@ unsigned choice_place_of(struct choice *choice, const struct cluster *c, uint32_
 void choice_on_status(struct choice *choice, unsigned place, const struct service_status *status,
 		      uint64_t now_ms);
 void choice_note_probed(struct choice *choice);
+void choice_note_clients(struct choice *choice, bool has_clients);
+/* Returns whether a member with a link has just told us that it has clients at the address. */
+bool choice_hears_of_clients(const struct choice *choice, const struct cluster *c, uint64_t now_ms);
 /* Returns the link for our messages to a member, or 0. */
 bus_link choice_link(const struct choice *choice, const struct cluster *c, unsigned place);
 /* Returns whether choice->own is to be sent on the member's link now, and counts it as sent. */

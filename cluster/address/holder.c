@@ -67,9 +67,9 @@ probe(struct holder *h, const struct holder_facts *facts)
 		enter(h, HOLDER_PROBING, facts->now_us);
 	if (facts->now_us < h->due_us)
 		return 0;
-	if (h->probes == PROBES)
+	if (h->probes == PROBES && !facts->is_taken)
 		return take(h, facts) | HOLDER_NOTE_PROBED;
-	h->probes++;
+	h->probes = h->probes % PROBES + 1;
 	h->due_us = facts->now_us + HOLDER_PROBE_US / PROBES;
 	return HOLDER_PROBE;
 }

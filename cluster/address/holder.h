@@ -68,6 +68,7 @@ struct holder_facts {
 	bool is_echoed;
 	bool is_probed; /* as in struct service_choice */
 	struct ether_address mac;
+	bool is_taken; /* the map names it for another shard, which may be between two holders */
 };
 
 struct holder {

@@ -1,8 +1,9 @@
 /* cluster/core/emit.c - frames and effects. The frames of a broadcast differ only in their
- * extensions, so one to 4096 nodes needs at most four messages.
+ * extensions, so one to 4096 nodes needs at most five messages.
  */
 #include "cluster/core/emit.h"
 
+#include "cluster/address/naming.h"
 #include "cluster/core/dispatch.h"
 #include "cluster/core/view.h"
 #include "cluster/election/election.h"
@@ -196,6 +197,8 @@ fill_extensions(const struct cluster *c, struct bus_ping *ping)
 static enum emit_form
 form_for(const struct cluster *c, uint32_t node)
 {
+	if (node != NODE_NONE && naming_is_sent_to(c, &c->nodes[node]))
+		return EMIT_SERVICE;
 	if (node != NODE_NONE && zones_are_sent_to(c, &c->nodes[node]))
 		return EMIT_ZONED;
 	/* A set has no stock members, and knows the MEET of its own by the shard id. */
@@ -213,7 +216,9 @@ new_heartbeat(struct cluster *c, struct effects *out, enum bus_type type, enum e
 	if (msg == NULL)
 		return NULL;
 	msg->ping = (struct bus_ping){.gossip = out->gossip + out->gossip_count};
-	if (form == EMIT_ZONED) {
+	if (form == EMIT_SERVICE)
+		msg->ping.service = c->nodes[0].service;
+	if (form >= EMIT_ZONED && c->nodes[0].zone_name[0] != '\0') {
 		msg->ping.extensions = BUS_EXT_ZONE;
 		memcpy(msg->ping.zone, c->nodes[0].zone_name, BUS_NAME_MAX);
 	}

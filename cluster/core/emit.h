@@ -26,7 +26,14 @@ struct voter_set;
 enum emit_state { EMIT_DURABLE, EMIT_LIVE };
 
 /* What a heartbeat carries after its gossip. That depends on what its receiver can read. */
-enum emit_form { EMIT_BARE, EMIT_HOSTNAME, EMIT_EXTENDED, EMIT_ZONED, EMIT_FORM_COUNT };
+enum emit_form {
+	EMIT_BARE,
+	EMIT_HOSTNAME,
+	EMIT_EXTENDED,
+	EMIT_ZONED,
+	EMIT_SERVICE,
+	EMIT_FORM_COUNT
+};
 
 struct emit_batch { /* messages that many links share within one step; it begins zeroed */
 	struct bus_msg *heartbeats[EMIT_FORM_COUNT], *fail;

@@ -7,6 +7,7 @@
  */
 #include "cluster/core/step.h"
 
+#include "cluster/address/naming.h"
 #include "cluster/core/dispatch.h"
 #include "cluster/core/emit.h"
 #include "cluster/core/epoch.h"
@@ -57,6 +58,7 @@ follow_config(struct cluster *c)
 	follow_text(c, me->hostname, config->hostname, BUS_NAME_MAX);
 	follow_text(c, me->nodename, config->nodename, BUS_NAME_MAX);
 	zones_follow_config(c);
+	naming_follow_config(c);
 	if (c->was_quick != config->quick_election)
 		c->broadcast = PONG_TO_ALL; /* peers go by the flag in our last frame */
 	c->was_quick = config->quick_election;
@@ -243,10 +245,12 @@ take_head(struct cluster *c, uint32_t sender, const struct cluster_event *event,
 	n->data_too_old = (head->message_flags & BUS_DATA_TOO_OLD) != 0;
 	n->loading = (head->message_flags & BUS_LOADING) != 0;
 	n->sync_replication = (head->message_flags & BUS_SYNC_REPLICATION) != 0;
+	bool was_told_address = naming_is_sent_to(c, n);
 	n->kind = head->generation != 0 ? PEER_PLAIN
 					: PEER_STOCK;    /* stock nodes leave that field 0 */
 	if ((head->message_flags & BUS_TWO_PHASES) != 0) /* always sent with BUS_QUICK_ELECTION */
 		n->kind = PEER_QUICK;
+	n->ping_pending |= !was_told_address && naming_is_sent_to(c, n);
 	n->stands = (head->message_flags & BUS_STANDS) != 0;
 	n->ping_pending |= n->stands && n->primary == 0; /* we wait for its end */
 	n->lost_primary = (head->flags & NODE_PRIMARY_FAIL) != 0;
@@ -305,6 +309,7 @@ take_heartbeat(struct cluster *c, uint32_t sender, const struct cluster_event *e
 	epoch_on_collision(c, sender, &msg->head, out);
 	gossip_process(c, sender, msg, out);
 	zones_on_heartbeat(c, sender, &msg->ping);
+	naming_on_heartbeat(c, sender, &msg->ping);
 	if (has_shard_id)
 		role_set_shard(c, sender, &msg->ping.shard_id);
 	gossip_process_extensions(c, sender, &msg->ping, out);

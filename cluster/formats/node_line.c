@@ -1,6 +1,7 @@
 /* cluster/formats/node_line.c - a node as a line of text. */
 #include "cluster/formats/node_line.h"
 
+#include "cluster/address/naming.h"
 #include <stdcountof.h>
 
 #include "proto/base/bytes.h"
@@ -113,9 +114,9 @@ put_open_slots(struct text_writer *t, const struct cluster *c)
 }
 
 /* Redis: clusterGenNodeDescription(). */
-void
-node_line(struct text_writer *t, const struct cluster *c, const struct node *n,
-	  const struct cluster_facts *facts)
+static void
+put_line(struct text_writer *t, const struct cluster *c, const struct node *n, const char *hostname,
+	 const struct cluster_facts *facts)
 {
 	bool myself = (n->flags & NODE_MYSELF) != 0;
 	text_id(t, &n->id);
@@ -125,9 +126,9 @@ node_line(struct text_writer *t, const struct cluster *c, const struct node *n,
 	text_number(t, node_client_port(n, facts->other_transport));
 	text_word(t, "@");
 	text_number(t, n->cport);
-	if (n->hostname[0] != '\0') {
+	if (hostname[0] != '\0') {
 		text_word(t, ",");
-		text_word(t, n->hostname);
+		text_word(t, hostname);
 	}
 	text_word(t, " ");
 	put_flags(t, n->flags);
@@ -144,4 +145,40 @@ node_line(struct text_writer *t, const struct cluster *c, const struct node *n,
 	put_slots(t, &n->slots, n->slot_count);
 	if (myself)
 		put_open_slots(t, c);
+}
+
+void
+node_line(struct text_writer *t, const struct cluster *c, const struct node *n,
+	  const struct cluster_facts *facts)
+{
+	put_line(t, c, n, n->hostname, facts);
+}
+
+static const char *
+host_of(const struct service_endpoint *service)
+{
+	return service->name[0] != '\0' ? service->name : service->ip;
+}
+
+void
+node_line_for_client(struct text_writer *t, const struct cluster *c, const struct node *n,
+		     const struct cluster_facts *facts)
+{
+	const struct service_endpoint *service = naming_of(c, n);
+	put_line(t, c, n, service != nullptr ? host_of(service) : n->hostname, facts);
+}
+
+struct client_names
+node_client_names(const struct cluster *c, const struct node *n,
+		  const struct service_endpoint *service)
+{
+	struct client_names names = {n->ip, n->hostname};
+	const char *host = n->hostname[0] != '\0' ? n->hostname : "?";
+	if (service != nullptr) {
+		names = (struct client_names){service->ip, service->name};
+		host = host_of(service);
+	}
+	if (c->config.preferred_endpoint != ENDPOINT_UNKNOWN)
+		names.endpoint = c->config.preferred_endpoint == ENDPOINT_IP ? names.ip : host;
+	return names;
 }

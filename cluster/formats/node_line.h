@@ -30,6 +30,18 @@ node_client_port(const struct node *n, bool other_transport)
 	return other_transport && n->pport != 0 ? n->pport : n->port;
 }
 
-/* Appends the node's line, without a newline. */
+struct client_names {
+	const char *ip, *hostname; /* the latter may be empty */
+	const char *endpoint;      /* by cluster-preferred-endpoint-type; nullptr: it is unknown */
+};
+
+/* Returns where clients are sent for the node: to service, or to itself if that is nullptr. */
+struct client_names node_client_names(const struct cluster *c, const struct node *n,
+				      const struct service_endpoint *service);
+
+/* These append the node's line, without a newline. A client gets a service address as the host
+ * name, because Lettuce follows only redirections to what it has seen there. */
+void node_line_for_client(struct text_writer *t, const struct cluster *c, const struct node *n,
+			  const struct cluster_facts *facts);
 void node_line(struct text_writer *t, const struct cluster *c, const struct node *n,
 	       const struct cluster_facts *facts);

@@ -34,7 +34,7 @@ render_nodes_text(struct text_writer *t, const struct cluster *c, const struct c
 	for (uint32_t i = 0; i < c->high; i++) {
 		if (!c->nodes[i].in_use)
 			continue;
-		node_line(t, c, &c->nodes[i], facts);
+		node_line_for_client(t, c, &c->nodes[i], facts);
 		text_word(t, "\n");
 	}
 }

@@ -3,6 +3,7 @@
  * its lcore's, and has that port.
  */
 
+#include "cluster/address/naming.h"
 #include "cluster/formats/node_line.h"
 #include "cluster/formats/render.h"
 #include "proto/base/assert.h"
@@ -47,19 +48,12 @@ is_available(const struct node *n, const struct cluster_facts *facts)
 }
 
 static void
-reply_endpoint(const struct cluster *c, const struct node *n, struct resp_writer *w)
+reply_endpoint(const struct client_names *names, struct resp_writer *w)
 {
-	switch (c->config.preferred_endpoint) {
-	case ENDPOINT_IP:
-		resp_bulk_text(w, n->ip);
-		return;
-	case ENDPOINT_HOSTNAME:
-		resp_bulk_text(w, n->hostname[0] != '\0' ? n->hostname : "?");
-		return;
-	case ENDPOINT_UNKNOWN:
+	if (names->endpoint != nullptr)
+		resp_bulk_text(w, names->endpoint);
+	else
 		resp_null(w);
-		return;
-	}
 }
 
 static bool
@@ -85,19 +79,21 @@ reply_server(const struct cluster *c, const struct node *n, unsigned slot,
 {
 	uint16_t port = node_client_port(n, facts->other_transport);
 	bool ip = c->config.preferred_endpoint != ENDPOINT_IP;
-	bool hostname = c->config.preferred_endpoint != ENDPOINT_HOSTNAME && n->hostname[0] != '\0';
+	const struct client_names names = node_client_names(c, n, naming_of(c, n));
+	bool hostname =
+		c->config.preferred_endpoint != ENDPOINT_HOSTNAME && names.hostname[0] != '\0';
 	resp_array(w, 4);
-	reply_endpoint(c, n, w);
+	reply_endpoint(&names, w);
 	resp_integer(w, lcore_port_of(n->lcore_ports, slot, port));
 	resp_bulk(w, (struct span){n->id.bytes, NODE_ID_LEN});
 	resp_map(w, (size_t)ip + hostname + has_zone(n));
 	if (ip) {
 		resp_bulk_text(w, "ip");
-		resp_bulk_text(w, n->ip);
+		resp_bulk_text(w, names.ip);
 	}
 	if (hostname) {
 		resp_bulk_text(w, "hostname");
-		resp_bulk_text(w, n->hostname);
+		resp_bulk_text(w, names.hostname);
 	}
 	reply_zone(n, w);
 }
@@ -181,12 +177,14 @@ health_of(const struct node *n, const struct cluster_facts *facts)
 		       : "online";
 }
 
-/* Redis: addNodeDetailsToShardReply(). */
+/* Clients use the endpoint, and tools the node's own IP address. Redis:
+ * addNodeDetailsToShardReply(). */
 static void
 reply_shard_node(const struct cluster *c, const struct node *n, const struct part *part,
 		 const struct cluster_facts *facts, struct resp_writer *w)
 {
-	bool hostname = n->hostname[0] != '\0';
+	const struct client_names names = node_client_names(c, n, naming_of(c, n));
+	bool hostname = names.hostname[0] != '\0';
 	bool alike = n->lcore_ports.first != 0 && n->lcore_ports.count == part->lcores;
 	uint16_t plain_port = c->config.tls_bus ? n->pport : n->port;
 	uint16_t tls_port = c->config.tls_bus ? n->port : n->pport;
@@ -204,10 +202,10 @@ reply_shard_node(const struct cluster *c, const struct node *n, const struct par
 	resp_bulk_text(w, "ip");
 	resp_bulk_text(w, n->ip);
 	resp_bulk_text(w, "endpoint");
-	reply_endpoint(c, n, w);
+	reply_endpoint(&names, w);
 	if (hostname) {
 		resp_bulk_text(w, "hostname");
-		resp_bulk_text(w, n->hostname);
+		resp_bulk_text(w, names.hostname);
 	}
 	resp_bulk_text(w, "role");
 	resp_bulk_text(w, (n->flags & NODE_REPLICA) != 0 ? "replica" : "master");

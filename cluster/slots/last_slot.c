@@ -108,6 +108,21 @@ has_missed_failover(const struct cluster *c, uint32_t mine, uint32_t node)
 	       n->slot_count > c->nodes[mine].slot_count;
 }
 
+/* A node with exactly our slots may be a successor. But a service address is not given up for one
+ * that has told us its own shard. */
+static bool
+keeps_address_from(const struct cluster *c, uint32_t node)
+{
+	const struct node *n = &c->nodes[node];
+	return c->config.service.is_chosen && !n->is_unheard && node_has(n, NODE_EXTENSIONS);
+}
+
+bool
+slots_may_follow_last(const struct cluster *c)
+{
+	return c->config.allow_replica_migration && !c->config.service.is_chosen;
+}
+
 void
 last_slot_settle(struct cluster *c, uint32_t node, const struct taking *taking, struct effects *out)
 {
@@ -119,7 +134,8 @@ last_slot_settle(struct cluster *c, uint32_t node, const struct taking *taking, 
 			 has_missed_failover(c, mine, node));
 	if (all_lost)
 		node = successor_of(c, mine, node);
-	bool may_leave = c->config.allow_replica_migration || taking->claimed == taking->from_mine;
+	bool may_leave = slots_may_follow_last(c) ||
+			 (taking->claimed == taking->from_mine && !keeps_address_from(c, node));
 	bool has_keys = taking->imports || taking->guards;
 	bool follow = (all_lost && may_leave && !has_keys && !slots_are_arriving(c)) ||
 		      (mine != NODE_NONE && view_same_shard(c, mine, node));

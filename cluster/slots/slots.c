@@ -176,8 +176,7 @@ slots_settle(struct cluster *c, uint16_t slot, uint32_t node, struct effects *ou
 	}
 	if (!was_mine || c->nodes[mine].slot_count > 0)
 		return;
-	if (c->config.allow_replica_migration && !slots_has_open_import(c) &&
-	    !slots_are_arriving(c)) {
+	if (slots_may_follow_last(c) && !slots_has_open_import(c) && !slots_are_arriving(c)) {
 		emit_trace(c, out, TRACE_DEMOTED, node, 1);
 		role_follow(c, node, out);
 	} else if (mine == 0) {

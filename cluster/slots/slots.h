@@ -140,3 +140,6 @@ bool slots_are_none(const struct slot_bitmap *slots);
 /* Lets a replica follow the node that took its shard's last slot, once it need not wait any more
  * (rule "Leaving with the primary"). */
 void slots_leave_empty_shard(struct cluster *c, struct effects *out);
+/* Returns whether our shard follows the node that takes its last slot. One with a service address
+ * stays, because clients with the old map need their MOVED there. */
+bool slots_may_follow_last(const struct cluster *c);

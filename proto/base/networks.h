@@ -41,12 +41,13 @@ networks_main(const struct networks *networks)
 	return networks->of[ipv4 ? ADDRESS_IPV4 : ADDRESS_IPV6].own;
 }
 
-/* The addresses that follow the primary of a replica set. */
+/* The addresses that follow the primary of a shard. */
 struct service_address {
 	struct address of[ADDRESS_FAMILIES]; /* ADDRESS_NONE: that family has none */
 };
 
 constexpr size_t SERVICE_ADDRESS_TEXT_MAX = (size_t)ADDRESS_FAMILIES * ADDRESS_TEXT_MAX;
+constexpr size_t SERVICE_NAME_MAX = 256; /* a host name that leads to them, with its zero */
 
 static inline bool
 service_address_exists(const struct service_address *service)
@@ -65,3 +66,5 @@ service_address_equal(const struct service_address *a, const struct service_addr
 /* Writes the addresses, IPv4 first, with the separator between them. Returns text. */
 const char *service_address_text(const struct service_address *service, char separator,
 				 char text[SERVICE_ADDRESS_TEXT_MAX]);
+/* Returns whether the text is a host name that cannot be taken for a mistyped address. */
+bool service_name_is_valid(struct span text);

@@ -125,7 +125,9 @@ enum extension_type {
 	EXT_TYPE_SHARD_ID = 3,
 	EXT_TYPE_SECRET = 4,    /* of Redis; Valkey's IPv4 address for clients is shorter */
 	EXT_TYPE_ZONE = 8,      /* of Valkey 9.1 */
-	EXT_TYPE_KEYS = 0x5001, /* ours */
+	EXT_TYPE_KEYS = 0x5001, /* this and the rest are ours */
+	EXT_TYPE_SERVICE_IP = 0x5002,
+	EXT_TYPE_SERVICE_NAME = 0x5003,
 };
 
 /* Data of UPDATE, PUBLISH and MODULE. */
@@ -328,14 +330,13 @@ decode_gossip(const uint8_t *at, struct bus_gossip *entry)
 }
 
 static enum bus_status
-decode_name(struct span data, char name[BUS_NAME_MAX])
+decode_name(struct span data, char *name, size_t size)
 {
-	const uint8_t *end = memchr(data.at, 0, data.len);
-	if (end == NULL || end - data.at >= BUS_NAME_MAX)
+	size_t len = strnlen((const char *)data.at, data.len);
+	if (len == data.len || len >= size)
 		return BUS_DROP_EXTENSION;
-	size_t len = (size_t)(end - data.at);
 	memcpy(name, data.at, len);
-	memset(name + len, 0, BUS_NAME_MAX - len);
+	memset(name + len, 0, size - len);
 	return BUS_OK;
 }
 
@@ -383,10 +384,10 @@ decode_extension(struct span extension, struct bus_ping *ping)
 	switch (load_be16(extension.at + EXT_TYPE)) {
 	case EXT_TYPE_HOSTNAME:
 		ping->extensions |= BUS_EXT_HOSTNAME;
-		return decode_name(data, ping->hostname);
+		return decode_name(data, ping->hostname, BUS_NAME_MAX);
 	case EXT_TYPE_NODENAME:
 		ping->extensions |= BUS_EXT_NODENAME;
-		return decode_name(data, ping->nodename);
+		return decode_name(data, ping->nodename, BUS_NAME_MAX);
 	case EXT_TYPE_FORGOTTEN:
 		return decode_forgotten(extension, ping);
 	case EXT_TYPE_SHARD_ID:
@@ -396,13 +397,17 @@ decode_extension(struct span extension, struct bus_ping *ping)
 		memcpy(ping->shard_id.bytes, data.at, NODE_ID_LEN);
 		return BUS_OK;
 	case EXT_TYPE_ZONE: /* Valkey does not limit its length, so a long one is no error */
-		if (decode_name(data, ping->zone) == BUS_OK)
+		if (decode_name(data, ping->zone, BUS_NAME_MAX) == BUS_OK)
 			ping->extensions |= BUS_EXT_ZONE;
 		else
 			ping->skipped_extensions++;
 		return BUS_OK;
 	case EXT_TYPE_KEYS:
 		return decode_keys(extension, ping);
+	case EXT_TYPE_SERVICE_IP:
+		return decode_name(data, ping->service.ip, BUS_IP_LEN);
+	case EXT_TYPE_SERVICE_NAME:
+		return decode_name(data, ping->service.name, BUS_NAME_MAX);
 	case EXT_TYPE_SECRET:
 		if (data.len == BUS_SECRET_LEN) {
 			ping->has_secret = true;
@@ -459,6 +464,7 @@ decode_ping(struct span frame, struct bus_gossip *gossip, struct bus_msg *out)
 	memset(ping->hostname, 0, BUS_NAME_MAX);
 	memset(ping->nodename, 0, BUS_NAME_MAX);
 	memset(ping->zone, 0, BUS_NAME_MAX);
+	ping->service = (struct service_endpoint){};
 	memset(ping->shard_id.bytes, 0, NODE_ID_LEN);
 	data.at += (size_t)count * BUS_GOSSIP_SIZE;
 	data.len -= (size_t)count * BUS_GOSSIP_SIZE;
@@ -571,7 +577,7 @@ bus_decode(struct span frame, struct bus_gossip *gossip, struct bus_msg *out)
 /* ---- values to bytes ---- */
 
 static size_t
-name_extension_size(const char name[BUS_NAME_MAX])
+name_extension_size(const char *name)
 {
 	return extension_size(strnlen(name, BUS_NAME_MAX - 1) + 1);
 }
@@ -587,6 +593,10 @@ ping_size(const struct bus_ping *ping)
 		size += name_extension_size(ping->nodename);
 	if ((ping->extensions & BUS_EXT_ZONE) != 0)
 		size += name_extension_size(ping->zone);
+	if (ping->service.ip[0] != '\0')
+		size += name_extension_size(ping->service.ip);
+	if (ping->service.name[0] != '\0')
+		size += name_extension_size(ping->service.name);
 	if ((ping->extensions & BUS_EXT_SHARD_ID) != 0)
 		size += EXT_SHARD_ID_SIZE;
 	if ((ping->extensions & BUS_EXT_KEYS) != 0)
@@ -681,7 +691,7 @@ encode_extension_head(enum extension_type type, size_t size, uint8_t *at)
 
 /* Returns the end. */
 static uint8_t *
-encode_name(enum extension_type type, const char name[BUS_NAME_MAX], uint8_t *at)
+encode_name(enum extension_type type, const char *name, uint8_t *at)
 {
 	size_t size = name_extension_size(name);
 	copy_text(encode_extension_head(type, size, at), name, size - EXT_DATA);
@@ -723,6 +733,14 @@ encode_ping(const struct bus_msg *msg, uint8_t *frame)
 	}
 	if ((ping->extensions & BUS_EXT_ZONE) != 0) {
 		at = encode_name(EXT_TYPE_ZONE, ping->zone, at);
+		count++;
+	}
+	if (ping->service.ip[0] != '\0') {
+		at = encode_name(EXT_TYPE_SERVICE_IP, ping->service.ip, at);
+		count++;
+	}
+	if (ping->service.name[0] != '\0') {
+		at = encode_name(EXT_TYPE_SERVICE_NAME, ping->service.name, at);
 		count++;
 	}
 	if ((ping->extensions & BUS_EXT_KEYS) != 0) {

@@ -176,6 +176,11 @@ enum bus_extension {
 	BUS_EXT_KEYS = 32, /* its values are in the gossip entries */
 };
 
+struct service_endpoint {        /* what clients are given for a shard's primary */
+	char ip[BUS_IP_LEN];     /* empty: the shard has no service address */
+	char name[BUS_NAME_MAX]; /* empty: that has no name */
+};
+
 struct bus_ping { /* PING, PONG and MEET */
 	uint16_t gossip_count;
 	uint8_t extensions; /* set of enum bus_extension; an absent name means: clear it */
@@ -184,6 +189,7 @@ struct bus_ping { /* PING, PONG and MEET */
 	uint16_t skipped_extensions;
 	struct bus_gossip *gossip;
 	char hostname[BUS_NAME_MAX], nodename[BUS_NAME_MAX], zone[BUS_NAME_MAX];
+	struct service_endpoint service; /* each text that is not empty is an extension */
 	struct node_id shard_id;
 	struct bus_forgotten forgotten[BUS_FORGOTTEN_MAX];
 	/* Redis 8's internal secret. It counts as skipped, because it is never sent on: Valkey

@@ -1,14 +1,15 @@
-/* proto/bus/service.c - both forms have fixed lengths, so one check covers all their fields. */
+/* proto/bus/service.c - but for the names, one check of the length covers all fields. */
 #include "proto/bus/service.h"
 
 #include "proto/base/assert.h"
 #include "proto/inet/ipv6.h"
 
 enum { FORM_STATUS = 1, FORM_REPORT, FORM_FIRST_REPORT, FORM_ASKING_REPORT };
-enum { WISH_AT = 1, PORT_AT = 33, TLS_PORT_AT = 35, USED_AT = 37, NUMBER_AT = 69, PROBED_AT = 77 };
+enum { WISH_AT = 1, PORT_AT = 33, TLS_PORT_AT = 35, USED_AT = 37, NUMBER_AT = 69, FLAGS_AT = 77 };
+enum { FLAG_PROBED = 1, FLAG_CLIENTS = 2 };
 enum { CLIENT_AT = 4, CLIENT_PORT_AT = 20, LOCAL_PORT_AT = 22, MAC_AT = 24 };
 
-static_assert(PROBED_AT + 1 == SERVICE_STATUS_LEN && MAC_AT + MAC_SIZE == SERVICE_CHANGE_LEN);
+static_assert(FLAGS_AT + 1 == SERVICE_STATUS_LEN && MAC_AT + MAC_SIZE == SERVICE_CHANGE_LEN);
 static_assert(sizeof(struct service_address) == PORT_AT - WISH_AT, "it is copied whole");
 
 constexpr uint64_t NUMBER_MAX = UINT64_MAX / 2; /* so that it can grow */
@@ -27,18 +28,43 @@ decode_address(const uint8_t *at, struct service_address *out)
 }
 
 static bool
+decode_name(struct span text, char out[SERVICE_NAME_MAX])
+{
+	memset(out, 0, SERVICE_NAME_MAX);
+	if (text.len > 0 && !service_name_is_valid(text))
+		return false;
+	memcpy(out, text.at, text.len);
+	return true;
+}
+
+static bool
+decode_names(struct span names, struct service_status *out)
+{
+	size_t wished = strnlen((const char *)names.at, names.len);
+	size_t used_at = wished + (names.len > 0);
+	return names.len != 1 && used_at <= names.len &&
+	       decode_name((struct span){names.at, wished}, out->wish.name) &&
+	       decode_name((struct span){names.at + used_at, names.len - used_at},
+			   out->choice.name);
+}
+
+static bool
 decode_status(struct span payload, struct service_status *out)
 {
 	const uint8_t *at = payload.at;
-	if (payload.len != SERVICE_STATUS_LEN)
+	if (payload.len < SERVICE_STATUS_LEN)
 		return false;
 	out->wish.port = load_be16(at + PORT_AT);
 	out->wish.tls_port = load_be16(at + TLS_PORT_AT);
 	out->choice.number = load_be64(at + NUMBER_AT);
-	out->choice.is_probed = at[PROBED_AT] != 0;
+	out->choice.is_probed = (at[FLAGS_AT] & FLAG_PROBED) != 0;
+	out->has_clients = (at[FLAGS_AT] & FLAG_CLIENTS) != 0;
 	return decode_address(at + WISH_AT, &out->wish.address) &&
 	       decode_address(at + USED_AT, &out->choice.address) &&
-	       out->choice.number <= NUMBER_MAX && at[PROBED_AT] <= 1;
+	       out->choice.number <= NUMBER_MAX && at[FLAGS_AT] <= (FLAG_PROBED | FLAG_CLIENTS) &&
+	       decode_names(
+		       (struct span){at + SERVICE_STATUS_LEN, payload.len - SERVICE_STATUS_LEN},
+		       out);
 }
 
 static bool
@@ -87,7 +113,7 @@ encode_address(const struct service_address *address, uint8_t *at)
 }
 
 struct span
-service_encode_status(const struct service_status *status, uint8_t at[SERVICE_STATUS_LEN])
+service_encode_status(const struct service_status *status, uint8_t at[SERVICE_STATUS_MAX])
 {
 	at[0] = FORM_STATUS;
 	encode_address(&status->wish.address, at + WISH_AT);
@@ -95,8 +121,12 @@ service_encode_status(const struct service_status *status, uint8_t at[SERVICE_ST
 	store_be16(at + TLS_PORT_AT, status->wish.tls_port);
 	encode_address(&status->choice.address, at + USED_AT);
 	store_be64(at + NUMBER_AT, status->choice.number);
-	at[PROBED_AT] = status->choice.is_probed;
-	return (struct span){at, SERVICE_STATUS_LEN};
+	at[FLAGS_AT] = (status->choice.is_probed ? FLAG_PROBED : 0) |
+		       (status->has_clients ? FLAG_CLIENTS : 0);
+	char *names = (char *)at + SERVICE_STATUS_LEN;
+	size_t len =
+		(size_t)(stpcpy(stpcpy(names, status->wish.name) + 1, status->choice.name) - names);
+	return (struct span){at, SERVICE_STATUS_LEN + (len > 1 ? len : 0)};
 }
 
 struct span

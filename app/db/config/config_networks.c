@@ -86,8 +86,15 @@ enum config_result
 config_take_service_address(struct config *config, const char *value, char *error)
 {
 	struct service_address taken = {};
+	char name[SERVICE_NAME_MAX] = {};
 	for (struct span word = next_word(&value); word.len > 0; word = next_word(&value)) {
 		struct address address;
+		if (service_address_exists(&taken) && service_name_is_valid(word)) {
+			if (name[0] != '\0')
+				return config_bad(error, "expected at most one host name");
+			memcpy(name, word.at, word.len);
+			continue;
+		}
 		if (!address_parse(word, &address))
 			return config_bad(error, "expected an IP address without a port or a "
 						 "prefix, e.g. 10.77.0.10 or 2001:db8::10");
@@ -100,6 +107,7 @@ config_take_service_address(struct config *config, const char *value, char *erro
 		taken.of[address_family(address)] = address;
 	}
 	config->service_address = taken;
+	memcpy(config->service_name, name, sizeof(name));
 	return CONFIG_OK;
 }
 

@@ -254,7 +254,9 @@ config_show_special(const struct config *config, const struct directive *row,
 	} else if (row->kind == KIND_REPLICA_SET) {
 		replica_set_text(&config->replica_set, value, CONFIG_VALUE_MAX);
 	} else if (row->kind == KIND_SERVICE_ADDRESS) {
-		service_address_text(&config->service_address, ' ', value);
+		size_t len = strlen(service_address_text(&config->service_address, ' ', value));
+		if (config->service_name[0] != '\0')
+			snprintf(value + len, CONFIG_VALUE_MAX - len, " %s", config->service_name);
 	} else if (row->kind == KIND_IDLE_MODE) {
 		snprintf(value, CONFIG_VALUE_MAX, "%s",
 			 config->idle_mode == IDLE_BUSY ? "busy" : "adaptive");

@@ -146,6 +146,7 @@ struct config { /* directives that no code reads are only kept as texts, in entr
 	int64_t sentinel_port;          /* -1: port + 20000; 0: none */
 	uint16_t cluster_port;          /* 0: port + 10000 */
 	struct service_address service_address;
+	char service_name[SERVICE_NAME_MAX]; /* a word of that directive */
 	char cluster_config_file[CONFIG_TEXT_MAX];
 	enum config_save cluster_config_save_behavior;
 	enum secret_rights cluster_secret_rights;

@@ -153,15 +153,56 @@ refuse_address(const struct config *config, struct address address)
 	return nullptr;
 }
 
+struct service_address
+config_servable(const struct config *config, const struct service_address *service)
+{
+	struct service_address servable = {};
+	for (unsigned family = 0; family < ADDRESS_FAMILIES; family++)
+		if (!config_is_portless(config) && !address_is_none(service->of[family]) &&
+		    refuse_address(config, service->of[family]) == nullptr)
+			servable.of[family] = service->of[family];
+	return servable;
+}
+
+static bool
+announces_other_ip(const struct config *config)
+{
+	struct address address;
+	return config->cluster_announce_ip[0] != '\0' &&
+	       (!address_parse(span_of(config->cluster_announce_ip), &address) ||
+		!address_equal(address, config->networks.of[address_family(address)].own));
+}
+
+/* The address takes the primary's place in the map, so clients must reach it as they reach that. */
+static const char *
+refuse_name(const struct config *config)
+{
+	bool has_name = config->service_name[0] != '\0';
+	if (!config_is_sharded(config))
+		return has_name ? "service-address needs no host name in a replica set: remove the "
+				  "name"
+				: nullptr;
+	if (!has_name && config->cluster_announce_hostname[0] != '\0')
+		return "service-address would replace cluster-announce-hostname by a bare address: "
+		       "add a host name after the address";
+	if (announces_other_ip(config) &&
+	    (!has_name || config->cluster_preferred_endpoint_type == PREFER_IP))
+		return "service-address would replace cluster-announce-ip by an address that "
+		       "clients "
+		       "may not reach: add a host name after the address, and set "
+		       "cluster-preferred-endpoint-type hostname";
+	return nullptr;
+}
+
 const char *
 config_refuse_service_address(const struct config *config)
 {
 	const struct service_address *service = &config->service_address;
 	if (!service_address_exists(service))
 		return nullptr;
-	if (!replica_set_exists(&config->replica_set))
-		return "service-address needs replica-set: add that line, or remove "
-		       "service-address";
+	if (!config->cluster_enabled)
+		return "service-address needs replica-set or cluster-enabled: add one of them, or "
+		       "remove service-address";
 	if (config_is_portless(config))
 		return "service-address cannot move between kernel sockets: set interface, e.g. "
 		       "'interface eth0', or remove service-address and use HAProxy";
@@ -169,7 +210,7 @@ config_refuse_service_address(const struct config *config)
 	for (unsigned family = 0; family < ADDRESS_FAMILIES && why == nullptr; family++)
 		if (!address_is_none(service->of[family]))
 			why = refuse_address(config, service->of[family]);
-	return why;
+	return why != nullptr ? why : refuse_name(config);
 }
 
 const char *

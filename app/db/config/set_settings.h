@@ -28,5 +28,8 @@ const char *config_refuse_set(const struct config *config);
 /* Returns NULL, or why the node cannot use its service-address, with a remedy. On a shared
  * interface, call it after the node has got its addresses. */
 const char *config_refuse_service_address(const struct config *config);
-/* Does both for CONFIG SET, which may change only the addresses of a set. */
+/* Returns those of a shard's addresses at which this node could serve. */
+struct service_address config_servable(const struct config *config,
+				       const struct service_address *service);
+/* Does both refusals for CONFIG SET, which may change only the addresses of a set. */
 const char *config_refuse_set_change(const struct config *before, const struct config *after);

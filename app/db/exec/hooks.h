@@ -106,6 +106,8 @@ struct serve_hooks {
 	 * or received bytes since the last call.
 	 */
 	bool (*moves)(struct session *session);
+	/* A session of this server has got the MOVED of a handover at the service address. */
+	void (*handed_over)(void *owner, struct session *session);
 	/* Sends a copy of a published message. targets has a bit for each server that gets it, and
 	 * PUBSUB_NODES for the other nodes. */
 	void (*publish)(void *owner, uint32_t targets, unsigned kind, struct span channel,

@@ -32,6 +32,7 @@ slot_table_format(void *mem, size_t size)
 	for (unsigned i = 0; i < SLOT_COUNT; i++)
 		atomic_init(&t->words[i], slot_word(SLOT_UNOWNED, SLOT_NODE_NONE));
 	atomic_init(&t->primary, SLOT_NODE_NONE);
+	atomic_init(&t->successor_node, SLOT_NODE_NONE);
 	t->layout_version = SLOT_TABLE_VERSION;
 	t->magic = MAGIC;
 	return t;
@@ -79,15 +80,14 @@ slot_table_change_mode(struct slot_table *t, uint32_t set, uint32_t clear)
 	slot_mode_change(&t->mode, set, clear);
 }
 
-bool
-slot_table_set_endpoint(struct slot_table *t, uint32_t node, const char *text)
+static bool
+write_endpoint(struct slot_endpoint *e, const char *text)
 {
 	uint64_t words[SLOT_ENDPOINT_MAX / 8] = {0};
 	size_t len = strlen(text);
-	if (node >= SLOT_TABLE_NODES || len >= SLOT_ENDPOINT_MAX)
+	if (len >= SLOT_ENDPOINT_MAX)
 		return false;
 	memcpy(words, text, len);
-	struct slot_endpoint *e = &t->endpoints[node];
 	bool same = true;
 	for (unsigned i = 0; i < SLOT_ENDPOINT_MAX / 8; i++)
 		same &= atomic_load_explicit(&e->text[i], memory_order_relaxed) == words[i];
@@ -103,12 +103,23 @@ slot_table_set_endpoint(struct slot_table *t, uint32_t node, const char *text)
 }
 
 bool
-slot_table_endpoint(const struct slot_table *t, uint32_t node, char text[SLOT_ENDPOINT_MAX])
+slot_table_set_endpoint(struct slot_table *t, uint32_t node, const char *text)
+{
+	return node < SLOT_TABLE_NODES && write_endpoint(&t->endpoints[node], text);
+}
+
+void
+slot_table_set_successor(struct slot_table *t, uint32_t node, const char *text)
+{
+	if (node != SLOT_NODE_NONE)
+		write_endpoint(&t->successor, text);
+	atomic_store(&t->successor_node, node);
+}
+
+static bool
+read_endpoint(const struct slot_endpoint *e, char text[SLOT_ENDPOINT_MAX])
 {
 	uint64_t words[SLOT_ENDPOINT_MAX / 8], before, after;
-	if (node >= SLOT_TABLE_NODES)
-		return false;
-	const struct slot_endpoint *e = &t->endpoints[node];
 	do {
 		before = atomic_load_explicit(&e->version, memory_order_acquire);
 		for (unsigned i = 0; i < SLOT_ENDPOINT_MAX / 8; i++)
@@ -120,11 +131,15 @@ slot_table_endpoint(const struct slot_table *t, uint32_t node, char text[SLOT_EN
 }
 
 bool
-slot_table_endpoint_of(const struct slot_table *t, uint32_t node, uint16_t slot, bool tls,
-		       char text[SLOT_ENDPOINT_MAX])
+slot_table_endpoint(const struct slot_table *t, uint32_t node, char text[SLOT_ENDPOINT_MAX])
 {
-	if (!slot_table_endpoint(t, node, text))
-		return false;
+	return node < SLOT_TABLE_NODES && read_endpoint(&t->endpoints[node], text);
+}
+
+static void
+put_port(const struct slot_table *t, uint32_t node, uint16_t slot, bool tls,
+	 char text[SLOT_ENDPOINT_MAX])
+{
 	uint32_t word = atomic_load_explicit(&t->lcore_ports[node], memory_order_relaxed);
 	struct lcore_ports ports = {(uint16_t)(word >> 8), (uint8_t)word};
 	uint16_t tls_port =
@@ -133,6 +148,26 @@ slot_table_endpoint_of(const struct slot_table *t, uint32_t node, uint16_t slot,
 	char *colon = strrchr(text, ':');
 	if (port != 0 && colon != NULL)
 		snprintf(colon, (size_t)(text + SLOT_ENDPOINT_MAX - colon), ":%u", port);
+}
+
+bool
+slot_table_endpoint_of(const struct slot_table *t, uint32_t node, uint16_t slot, bool tls,
+		       char text[SLOT_ENDPOINT_MAX])
+{
+	if (!slot_table_endpoint(t, node, text))
+		return false;
+	put_port(t, node, slot, tls, text);
+	return true;
+}
+
+bool
+slot_table_successor_of(const struct slot_table *t, uint32_t node, uint16_t slot, bool tls,
+			char text[SLOT_ENDPOINT_MAX])
+{
+	if (node >= SLOT_TABLE_NODES || node != atomic_load(&t->successor_node) ||
+	    !read_endpoint(&t->successor, text))
+		return false;
+	put_port(t, node, slot, tls, text);
 	return true;
 }
 

@@ -4,6 +4,7 @@
  *     words[slot]       goes_to:12  state:4  node:16     one acquire load per request
  *     mode              cluster ok, we are a replica ... one more where it matters
  *     endpoints[node]   "10.0.0.7:6379", guarded by a version: only a redirection reads it
+ *     successor         the same for the own address of the node that has our shard's slots
  *     lcore_ports[node] first:16 count:8   of a node whose data lcores have ports
  *     tls_ports[node]   the port for TLS clients; 0: that of the endpoint
  *
@@ -22,7 +23,7 @@
 #define SLOT_TABLE_ZONE    "pollis_slots_%u"
 #define SLOT_TABLE_NODES   4096u
 #define SLOT_ENDPOINT_MAX  280u /* a hostname, a colon, a port and a zero; a multiple of eight */
-#define SLOT_TABLE_VERSION 2u
+#define SLOT_TABLE_VERSION 3u
 #define SLOT_NODE_NONE     0xffffu
 
 enum slot_state {
@@ -69,7 +70,8 @@ struct slot_table {
 	_Atomic uint32_t primary;    /* replica: node index of our primary */
 	_Atomic uint64_t lost_at_us; /* when a slot of ours last went to another node; 0: never */
 	alignas(64) _Atomic uint32_t words[SLOT_COUNT];
-	struct slot_endpoint endpoints[SLOT_TABLE_NODES];
+	struct slot_endpoint endpoints[SLOT_TABLE_NODES], successor;
+	_Atomic uint32_t successor_node; /* SLOT_NODE_NONE: no other node has them */
 	_Atomic uint32_t lcore_ports[SLOT_TABLE_NODES];
 	_Atomic uint16_t tls_ports[SLOT_TABLE_NODES];
 };
@@ -123,6 +125,9 @@ bool slot_table_endpoint(const struct slot_table *t, uint32_t node, char text[SL
  * TLS. */
 bool slot_table_endpoint_of(const struct slot_table *t, uint32_t node, uint16_t slot, bool tls,
 			    char text[SLOT_ENDPOINT_MAX]);
+/* Does the same with the node's own address. Returns false if the node is not our successor. */
+bool slot_table_successor_of(const struct slot_table *t, uint32_t node, uint16_t slot, bool tls,
+			     char text[SLOT_ENDPOINT_MAX]);
 
 /* Only the control lcore may call the slot_table_set functions. Those that return a bool return
  * whether they changed the table. */
@@ -135,6 +140,7 @@ void slot_table_change_mode(struct slot_table *t, uint32_t set, uint32_t clear);
 /* It also returns false, and changes nothing, for a node or a text that the table has no room
  * for. */
 bool slot_table_set_endpoint(struct slot_table *t, uint32_t node, const char *text);
+void slot_table_set_successor(struct slot_table *t, uint32_t node, const char *text);
 void slot_table_set_lcore_ports(struct slot_table *t, uint32_t node, struct lcore_ports ports);
 void slot_table_set_tls_port(struct slot_table *t, uint32_t node, uint16_t port);
 void slot_table_publish(struct slot_table *t); /* bumps generation; call it after a batch */

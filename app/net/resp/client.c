@@ -528,6 +528,7 @@ open_session(struct client *client, uint64_t now_ms)
 	address_endpoint_text(conn_local_address(client->conn), head->local_port, local);
 	session_open(client->server, &client->session, remote, local, now_ms);
 	client->session.transport = head->transport;
+	client->session.is_at_service = conn_is_at_service(client->conn);
 	client->session.is_loopback = address_is_loopback(head->remote_address);
 }
 

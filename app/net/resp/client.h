@@ -60,6 +60,7 @@ enum client_receipt : uint8_t {
 	RECEIPT_NONE,   /* the client has it, and is not linked by receipt_link */
 	RECEIPT_HELD,   /* it has no fence yet */
 	RECEIPT_QUEUED, /* it ends at receipt_position */
+	RECEIPT_MOVED,  /* it has been sent to our successor, and is in the list of those */
 };
 
 struct client {

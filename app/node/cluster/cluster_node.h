@@ -89,6 +89,7 @@ struct cluster_service {
 	void (*on_message)(void *owner, const struct cluster *c, uint32_t sender,
 			   struct span payload);
 	void *owner;
+	struct service_use use; /* cluster_node_use_service() */
 };
 
 struct cluster_node_options {
@@ -148,6 +149,8 @@ bool cluster_node_may_publish(const struct cluster_node *node);
 /* Sends a message to every node, or to our shard. The texts are copied. */
 void cluster_node_publish(struct cluster_node *node, bool shard, struct span channel,
 			  struct span text);
+/* This takes a step, so an inspector must not call it. */
+void cluster_node_use_service(struct cluster_node *node, const struct service_use *use);
 /* Sends a payload of proto/bus/service.h, which is copied. */
 void cluster_node_send_service(struct cluster_node *node, bus_link link, struct span payload);
 /* Reports that all data lcores have answered the quiesce request with this number. */

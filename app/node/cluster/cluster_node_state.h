@@ -171,3 +171,6 @@ uint64_t effects_ask_quiesce(struct cluster_node *node);
  */
 struct dataset cluster_node_dataset(const struct cluster_node *node);
 uint64_t cluster_node_offset(const struct cluster_node *node);
+
+/* service_message.c: returns whether the event was a peer's message about the service address. */
+bool service_message_take(struct cluster_node *node, const struct cluster_event *event);

@@ -86,6 +86,7 @@ cluster_settings(const struct cluster_node_options *of, struct cluster_config *o
 		.ping_interval_ms = config->cluster_ping_interval_ms,
 		.quick_election = config->cluster_quick_election,
 		.token = of->token,
+		.service = of->service.use,
 		.shard_timeout_ms = config->cluster_shard_timeout_ms,
 	};
 	if (config->lcore_port != 0)

@@ -86,7 +86,7 @@ pause_writes(struct cluster_node *node, uint64_t until_ms)
 		return;
 	effects_ask_quiesce(node);
 	node->pause_quiesce = node->quiesce_asked;
-	node->pause_needs_round = node->of.service.on_message != NULL;
+	node->pause_needs_round = node->of.service.use.is_chosen;
 }
 
 void

@@ -6,6 +6,7 @@
 
 #include "app/db/config/config.h"
 #include "app/db/store/slot_table.h"
+#include "cluster/address/naming.h"
 #include "cluster/formats/node_line.h"
 
 static bool
@@ -78,15 +79,11 @@ goes_to_another_node(uint32_t old, uint32_t new)
 }
 
 static void
-endpoint_text(const struct node *n, const struct config *config, char text[SLOT_ENDPOINT_MAX])
+endpoint_text(const struct cluster *c, const struct node *n, const struct service_endpoint *service,
+	      const struct config *config, char text[SLOT_ENDPOINT_MAX])
 {
-	enum preferred_endpoint type = config->cluster_preferred_endpoint_type;
-	const char *host = n->ip;
-	if (type == PREFER_HOSTNAME)
-		host = n->hostname[0] != '\0' ? n->hostname : "?";
-	else if (type == PREFER_UNKNOWN_ENDPOINT)
-		host = "";
-	snprintf(text, SLOT_ENDPOINT_MAX, "%.*s:%u", BUS_NAME_MAX, host,
+	const char *host = node_client_names(c, n, service).endpoint;
+	snprintf(text, SLOT_ENDPOINT_MAX, "%.*s:%u", BUS_NAME_MAX, host != nullptr ? host : "",
 		 node_client_port(n, config->tls_cluster));
 }
 
@@ -94,14 +91,21 @@ static void
 publish_endpoints(struct slot_table *t, const struct cluster *c, const struct config *config)
 {
 	char text[SLOT_ENDPOINT_MAX];
+	uint32_t successor = SLOT_NODE_NONE;
 	for (uint32_t i = 0; i < c->high && i < SLOT_TABLE_NODES; i++) {
 		if (!c->nodes[i].in_use)
 			continue;
-		endpoint_text(&c->nodes[i], config, text);
+		if (i != 0 && node_votes(&c->nodes[i]) &&
+		    node_id_equal(&c->nodes[i].shard_id, &c->nodes[0].shard_id))
+			successor = i;
+		endpoint_text(c, &c->nodes[i], naming_of(c, &c->nodes[i]), config, text);
 		slot_table_set_endpoint(t, i, text);
 		slot_table_set_tls_port(t, i, node_client_port(&c->nodes[i], !config->tls_cluster));
 		slot_table_set_lcore_ports(t, i, c->nodes[i].lcore_ports);
 	}
+	if (successor != SLOT_NODE_NONE)
+		endpoint_text(c, &c->nodes[successor], nullptr, config, text);
+	slot_table_set_successor(t, successor, text);
 }
 
 static uint32_t

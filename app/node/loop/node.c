@@ -26,6 +26,7 @@
 #include "app/node/loop/control.h"
 #include "app/node/loop/data.h"
 #include "app/node/requests/post.h"
+#include "app/node/requests/receipts.h"
 #include "app/node/sentinel/port.h"
 #include "app/node/sentinel/view.h"
 #include "app/node/service_address/service.h"
@@ -375,6 +376,7 @@ hooks_of(struct data_lcore *d)
 			  .writer = serve_push_writer,
 			  .owes_reply = serve_owes_reply,
 			  .moves = client_moves,
+			  .handed_over = receipts_handed_over,
 			  .publish = serve_publish,
 			  .reveal = serve_reveal,
 			  .receive = serve_catch_up,
@@ -584,6 +586,7 @@ create_address_service(struct local_node *node)
 		.config = node->config,
 		.clock = &node->clock,
 		.wire = &node->wire,
+		.facts = &node->repl_facts,
 		.allocator = &node->listeners.bus_allocator,
 		.control_idle = &node->control_idle,
 		.data_idles = node->data_idles,
@@ -595,9 +598,16 @@ create_address_service(struct local_node *node)
 
 /* The facts have the time of the turn's start, and the node may have been frozen since. */
 static enum standing
-standing_in_set(void *local_node, const struct cluster *c, uint64_t now_us)
+standing_in_shard(void *local_node, const struct cluster *c, uint64_t now_us)
 {
 	const struct local_node *node = local_node;
+	if (!repl_facts_role_is_settled(&node->repl_facts))
+		return STANDING_NONE;
+	if (!c->consent.on) {
+		enum standing standing = standing_without_consent(c, now_us);
+		bool is_offered = group_has(&node->group, STOP_HANDOVER);
+		return standing == STANDING_LEASED && is_offered ? STANDING_ECHOED : standing;
+	}
 	bool has_lease = now_us < atomic_load(&node->repl->fences.lease_until_us);
 	bool is_fresh = now_us / 1000 <= c->facts->now_ms + CLUSTER_NODE_REST_US / 1000;
 	if (!sentinel_view_names_itself(c, has_lease))
@@ -644,7 +654,7 @@ create_cluster(struct local_node *node, char error[NODE_ERROR_MAX])
 	node->control_calls.cluster = node->cluster;
 	if (node->address_service != NULL)
 		address_service_attach(node->address_service, node->control_stack, node->cluster,
-				       standing_in_set, node);
+				       standing_in_shard, node);
 	node->group.slots = cluster_node_slots(node->cluster);
 	node->group.sharded = config_is_sharded(node->config);
 	node->group.reply_cache = cluster_node_reply_cache(node->cluster);
@@ -742,7 +752,7 @@ node_create(struct local_node *node, struct config *config, struct port *port,
 	if (!rewrite_open(&node->rewrite, config, node->mailboxes, &node->control_idle))
 		return -errno;
 	rc = wire_init(&node->wire, port, &owners, node->data_count + 1, idles);
-	if (rc == 0 && replica_set_exists(&config->replica_set))
+	if (rc == 0 && config->cluster_enabled)
 		rc = create_address_service(node);
 	if (rc == 0 && owners.bus_port != 0)
 		rc = create_stack(node, 0, &node->control_stack, error);

@@ -78,7 +78,7 @@ struct local_node {
 	uint64_t bus_burst_us;        /* when that stack last sent a full burst */
 	struct notice_token token;
 	struct sentinel_port *sentinel;          /* NULL: the node has none */
-	struct address_service *address_service; /* NULL outside a replica set */
+	struct address_service *address_service; /* NULL on a standalone node */
 	struct control_calls control_calls;
 	struct rewrite rewrite;
 	struct repl_facts repl_facts;

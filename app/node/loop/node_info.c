@@ -495,6 +495,8 @@ service_lines(struct text *t, const struct data_lcore *d)
 		 service_address_text(&f.address, ',', text),
 		 is_used ? holder_state_name((enum holder_state)f.state) : "unused", f.connections,
 		 f.takeovers, f.tickles);
+	if (d->node->group.sharded)
+		text_add(t, "service_address_in_map:%lu\r\n", f.is_named);
 }
 
 void

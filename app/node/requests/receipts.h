@@ -6,6 +6,10 @@
  * repl_facts.unreceived. Replies to reads, and messages, do not count.
  *
  * A write only puts its client on a list. TCP is asked while a handover pauses writes.
+ *
+ * In a cluster the requests that the handover has held then get a MOVED, and the successor waits
+ * for repl_facts.unredirected (cluster/address/standing.h). A FIN follows a client's last MOVED at
+ * once, so that it sends no further request on a connection that is about to be reset.
  */
 #pragma once
 #include "app/node/requests/serve.h"
@@ -16,6 +20,7 @@ void receipts_begin(struct serve *serve);
 void receipts_expect(struct serve *serve, struct client *client);
 /* Its held output has got a fence, and so is in its connection. */
 void receipts_mark(struct client *client);
+void receipts_handed_over(void *owner, struct session *session);  /* serve_hooks.handed_over */
 void receipts_forget(struct serve *serve, struct client *client); /* the client is closed */
 /* Call these while serve->receipts.are_kept is set. */
 void receipts_turn(struct serve *serve, uint64_t now_us);

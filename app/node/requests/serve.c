@@ -36,6 +36,7 @@ serve_init(struct serve *serve, const struct serve_options *options)
 	TAILQ_INIT(&serve->park.held);
 	TAILQ_INIT(&serve->pause.clients);
 	TAILQ_INIT(&serve->receipts.clients);
+	TAILQ_INIT(&serve->receipts.moved);
 	serve->pause.retry_at_us = UINT64_MAX;
 	for (unsigned i = 0; i <= CORK_OVER; i++)
 		TAILQ_INIT(&serve->cork.clients[i]);

@@ -113,9 +113,10 @@ struct corking {
 
 /* The clients that may lack the reply to a write (receipts.c). */
 struct receipts {
-	bool are_kept; /* the lcore has had a client at the service address */
-	bool are_due;  /* the lcore has its bit in repl_facts.unreceived */
-	struct client_list clients;
+	bool are_kept;  /* the lcore has had a client at the service address */
+	bool are_due;   /* the lcore has its bit in repl_facts.unreceived */
+	bool redirects; /* likewise in repl_facts.unredirected */
+	struct client_list clients, moved;
 	uint64_t poll_at_us;
 };
 

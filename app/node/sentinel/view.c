@@ -72,8 +72,9 @@ follows_current_primary(const struct cluster *c, const struct node *primary)
 bool
 sentinel_view_names_itself(const struct cluster *c, bool has_lease)
 {
-	return node_votes(&c->nodes[0]) && c->consent.leads && c->facts->sync.leads &&
-	       (has_lease || leads_by_beats(c));
+	const struct node *me = &c->nodes[0];
+	return (c->config.is_replica_set ? node_votes(me) : node_is_primary(me)) &&
+	       c->consent.leads && c->facts->sync.leads && (has_lease || leads_by_beats(c));
 }
 
 /* Returns the index of the node that we may name, or NODE_NONE. */

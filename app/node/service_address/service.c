@@ -8,6 +8,7 @@
 #include <rte_malloc.h>
 
 #include "app/db/config/config.h"
+#include "app/db/config/set_settings.h"
 #include "app/net/kernel/shared_address.h"
 #include "app/net/port/port.h"
 #include "app/node/cluster/cluster_node.h"
@@ -18,6 +19,7 @@
 #include "app/sys/threads/idle.h"
 #include "app/sys/threads/log.h"
 #include "cluster/address/choice.h"
+#include "cluster/address/naming.h"
 #include "cluster/core/view.h"
 #include "proto/base/elapsed.h"
 #include "proto/base/shared_words.h"
@@ -47,6 +49,10 @@ struct address_service {
 	uint64_t now_us;
 	struct choice choice;
 	struct holder holder;
+	struct address_handover handover;
+	struct service_use use;
+	bool use_is_new;                /* the cluster has yet to get it */
+	struct service_address chosen;  /* address is the part of it that we can serve */
 	enum holder_state obeyed;       /* by the stacks and the log */
 	struct service_address address; /* likewise */
 	struct packet_host host;        /* its MAC and that address */
@@ -251,12 +257,13 @@ obey(struct address_service *s, unsigned actions, const struct service_heard *he
 static void
 follow_choice(struct address_service *s)
 {
-	const struct service_address *used = &s->choice.own.choice.address;
-	if (service_address_equal(&s->address, used))
+	const struct service_address *used = &s->address;
+	if (service_address_equal(&s->chosen, &s->choice.own.choice.address))
 		return;
 	s->holder = (struct holder){};
 	obey(s, 0, nullptr);
-	s->address = *used;
+	s->chosen = s->choice.own.choice.address;
+	s->address = config_servable(s->of.config, &s->chosen);
 	s->host.service = address_to_ipv4(used->of[ADDRESS_IPV4]);
 	s->host.service_ipv6 = used->of[ADDRESS_IPV6];
 	s->shared.heard_count = 0;
@@ -267,6 +274,30 @@ follow_choice(struct address_service *s)
 	service_set_address(&s->shared, used);
 	stack_follow_service(s->stack);
 	wake_data_lcores(s);
+}
+
+/* Clients get the IP version by which they know our own address. */
+static const char *
+ip_for_clients(const struct address_service *s, const struct cluster *c, char ip[ADDRESS_TEXT_MAX])
+{
+	const struct address *of = s->address.of;
+	bool is_ipv6 =
+		address_is_none(of[ADDRESS_IPV4]) ||
+		(strchr(c->nodes[0].ip, ':') != nullptr && !address_is_none(of[ADDRESS_IPV6]));
+	return address_text(of[is_ipv6 ? ADDRESS_IPV6 : ADDRESS_IPV4], ip);
+}
+
+static void
+note_use(struct address_service *s, const struct cluster *c)
+{
+	const struct service_choice *used = &s->choice.own.choice;
+	struct service_use use = {.is_chosen = service_address_exists(&s->address)};
+	if (use.is_chosen && used->is_probed && !c->config.is_replica_set) {
+		ip_for_clients(s, c, use.endpoint.ip);
+		memcpy(use.endpoint.name, used->name, sizeof(used->name));
+	}
+	s->use_is_new = memcmp(&use, &s->use, sizeof(use)) != 0;
+	s->use = use;
 }
 
 static void
@@ -281,14 +312,20 @@ follow_kernel(struct address_service *s)
 }
 
 static void
-run_holder(struct address_service *s, const struct cluster *c, enum standing standing)
+run_holder(struct address_service *s, const struct cluster *c, bool is_primary,
+	   enum standing standing)
 {
 	bool is_used = service_address_exists(&s->address);
+	char ip[ADDRESS_TEXT_MAX];
 	struct holder_facts facts = {.now_us = s->now_us,
-				     .is_primary = node_is_primary(&c->nodes[0]),
+				     .is_primary = is_primary,
 				     .may_speak = is_used && standing == STANDING_LEASED,
 				     .is_echoed = standing == STANDING_ECHOED,
 				     .is_probed = s->choice.own.choice.is_probed};
+	facts.is_taken =
+		facts.may_speak && !facts.is_probed && naming_is_taken(c, ip_for_clients(s, c, ip));
+	facts.may_speak &= !standing_awaits_predecessor(&s->handover, c, &s->choice,
+							facts.may_speak, s->now_us);
 	memcpy(s->host.mac.bytes, s->of.wire->port->mac, MAC_SIZE);
 	if (s->is_shared) {
 		follow_kernel(s);
@@ -319,6 +356,7 @@ address_service_on_message(void *service, const struct cluster *c, uint32_t send
 	struct service_status status;
 	uint64_t now_us = clock_now_us(s->of.clock);
 	enum service_form form = service_decode(payload, &status, &s->report);
+	choice_follow_shard(&s->choice, c, s->holder.state == HOLDER_HOLDING);
 	unsigned place = choice_place_of(&s->choice, c, sender);
 	if (place == CHOICE_MEMBERS_MAX || form == SERVICE_MALFORMED)
 		return;
@@ -425,6 +463,7 @@ note_figures(struct address_service *s, const struct cluster *c)
 		primary != NODE_NONE ? choice_place_of(&s->choice, c, primary) : CHOICE_MEMBERS_MAX;
 	f->address = s->address;
 	f->state = s->holder.state;
+	f->is_named = c->nodes[0].service.ip[0] != '\0';
 	f->connections = place < CHOICE_MEMBERS_MAX ? s->copies[place].count
 						    : client_tables_count(&s->tables);
 	if (memcmp(f, &s->published, sizeof(*f)) == 0)
@@ -436,7 +475,9 @@ note_figures(struct address_service *s, const struct cluster *c)
 static struct service_wish
 wish_of(const struct config *config)
 {
-	return (struct service_wish){config->service_address, config->port, config->tls_port};
+	struct service_wish wish = {config->service_address, config->port, config->tls_port};
+	memcpy(wish.name, config->service_name, sizeof(wish.name));
+	return wish;
 }
 
 /* The clock is read last, so a node that was frozen since its frames arrived says nothing. Peers
@@ -449,10 +490,16 @@ turn(void *service, const struct cluster *c, uint64_t)
 	if (s->is_shared)
 		receive_from_kernel(s);
 	s->now_us = clock_now_us(s->of.clock);
-	enum standing standing = s->standing(s->owner, c, s->now_us);
+	bool is_primary = node_is_primary(&c->nodes[0]) && !naming_is_replaced(c, &c->nodes[0]);
+	enum standing standing = is_primary ? s->standing(s->owner, c, s->now_us) : STANDING_NONE;
+	choice_follow_shard(&s->choice, c, s->holder.state == HOLDER_HOLDING);
 	choice_run(&s->choice, c, &wish, standing == STANDING_LEASED, s->now_us / 1000);
 	follow_choice(s);
-	run_holder(s, c, standing);
+	run_holder(s, c, is_primary, standing);
+	bool owes_replies = atomic_load(&s->of.facts->unredirected) != 0;
+	choice_note_clients(&s->choice, standing_has_clients(&s->handover, s->holder.state,
+							     owes_replies, s->now_us));
+	note_use(s, c);
 	send_tickles(s);
 	if (c->facts->data_alive) {
 		tell_status(s, c);
@@ -467,17 +514,21 @@ turn(void *service, const struct cluster *c, uint64_t)
 void
 address_service_turn(struct address_service *s)
 {
-	const struct service_wish wish = wish_of(s->of.config);
-	if (!choice_is_idle(&s->choice, &wish))
-		cluster_node_inspect(s->cluster, turn, s);
+	if (choice_is_idle(&s->choice, &s->of.config->service_address) && !s->use.is_chosen)
+		return;
+	cluster_node_inspect(s->cluster, turn, s);
+	if (s->use_is_new)
+		cluster_node_use_service(s->cluster, &s->use);
 }
 
 uint64_t
 address_service_next_at(const struct address_service *s)
 {
 	bool reports = s->reports_wait || atomic_load(&s->shared.has_news);
-	return sooner(sooner(holder_next_at(&s->holder), tickles_next_at(s)),
-		      reports ? s->report_at_us : UINT64_MAX);
+	uint64_t at_us = sooner(holder_next_at(&s->holder), tickles_next_at(s));
+	if (s->now_us < s->handover.answered_us + STANDING_QUIET_US)
+		at_us = sooner(at_us, s->handover.answered_us + STANDING_QUIET_US);
+	return sooner(at_us, reports ? s->report_at_us : UINT64_MAX);
 }
 
 bool

@@ -4,14 +4,14 @@
  *     the lease, ARP and ND --------------------> holder.h --> the mode of the stacks
  *     the holder's clients --> clients.h --> rounds.h --> tickles    '--> announcements, probes
  *
- * Every member of a replica set has one, since it may have to serve its set's address without the
+ * Every node with a bus has one, since it may have to serve its shard's address without the
  * directive. Only the control lcore calls, except where a function says otherwise.
  */
 #pragma once
 #include <stdint.h>
 
 #include "app/net/tcp/service.h"
-#include "cluster/address/holder.h"
+#include "cluster/address/standing.h"
 #include "proto/bus/msg.h"
 
 struct address_service;
@@ -21,6 +21,7 @@ struct cluster;
 struct cluster_node;
 struct config;
 struct idle;
+struct repl_facts;
 struct shared_address;
 struct wire;
 
@@ -28,6 +29,7 @@ struct address_service_options {     /* what they point to must outlive the serv
 	const struct config *config; /* read in every turn */
 	const struct clock *clock;
 	struct wire *wire;
+	const struct repl_facts *facts;
 	struct allocator *allocator;
 	struct idle *control_idle, *data_idles;
 	unsigned data_lcores;
@@ -39,6 +41,7 @@ struct address_service_figures {        /* for INFO */
 	uint64_t state;                 /* enum holder_state */
 	uint64_t connections;           /* at the holder, as far as this node knows them */
 	uint64_t takeovers, tickles;
+	uint64_t is_named; /* by the slot map */
 };
 
 struct address_service_trouble { /* for the risks */
@@ -47,12 +50,6 @@ struct address_service_trouble { /* for the risks */
 	bool has_differing; /* a running member's wish is not ours */
 	struct node_id differing;
 	struct service_address wished; /* by that member */
-};
-
-enum standing : uint8_t { /* of a node in its shard; see struct holder_facts */
-			  STANDING_NONE,
-			  STANDING_ECHOED,
-			  STANDING_LEASED,
 };
 
 /* Call it before the stacks are made. Returns nullptr without memory. */

@@ -22,7 +22,7 @@ test('unit/cluster_fuzz_reach',
 # Decisions: cluster_fixture.c is a few whole nodes in virtual time.
 cluster_fixture = static_library('cluster_fixture', 'cluster_fixture.c',
   dependencies: [cluster_dep, check], c_args: march, include_directories: root)
-foreach name : ['acquire', 'address_choice', 'address_holder', 'announce', 'arbiter', 'ballot', 'consent', 'credential', 'debug', 'detector', 'dispatch', 'election', 'failure', 'gossip', 'grant_note', 'handshake', 'health', 'link', 'manual', 'quick', 'recovery', 'restart', 'waits', 'role', 'roster', 'shard', 'slots', 'stale_marks', 'step', 'succession', 'sync_silence', 'term', 'view', 'zones']
+foreach name : ['acquire', 'address_choice', 'address_holder', 'address_naming', 'announce', 'arbiter', 'ballot', 'consent', 'credential', 'debug', 'detector', 'dispatch', 'election', 'failure', 'gossip', 'grant_note', 'handshake', 'health', 'link', 'manual', 'quick', 'recovery', 'restart', 'waits', 'role', 'roster', 'shard', 'slots', 'stale_marks', 'step', 'succession', 'sync_silence', 'term', 'view', 'zones']
   test('unit/cluster_' + name,
     executable('test_cluster_' + name, 'test_' + name + '.c', link_with: cluster_fixture,
       override_options: quick, dependencies: [cluster_dep, check], c_args: march, include_directories: root),

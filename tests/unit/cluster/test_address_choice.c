@@ -159,6 +159,7 @@ START_TEST(the_absent_do_not_delay_a_start)
 		absent->out_up = sign != 0;
 		absent->flags |= sign == 1 ? NODE_PFAIL : sign == 2 ? NODE_FAIL : 0;
 		absent->data_received_ms -= sign == 3 ? 3000 : 0;
+		absent->ping_sent_ms = sign == 3 ? now_ms - 3000 : 0;
 		hear_wish(first, OLD);
 		run(OLD, true);
 		ck_assert(uses(OLD, 1, false));
@@ -190,6 +191,16 @@ START_TEST(a_member_whose_status_arrives_is_not_absent)
 	h->c->nodes[second].out_up = false;
 	hear_wish(first, OLD);
 	hear_wish(second, NEW);
+	run(OLD, true);
+	ck_assert(uses(NONE, 0, false) && differs(second));
+}
+END_TEST
+
+START_TEST(a_member_that_was_not_asked_lately_is_not_absent)
+{
+	start();
+	h->c->nodes[second].data_received_ms -= 7500;
+	hear_wish(first, OLD);
 	run(OLD, true);
 	ck_assert(uses(NONE, 0, false) && differs(second));
 }
@@ -292,11 +303,12 @@ START_TEST(a_node_without_a_wish_is_silent_until_it_hears_of_a_choice)
 	const struct service_wish none = wish_for(NONE), some = wish_for(OLD);
 	start();
 	run(NONE, true);
-	ck_assert(choice_is_idle(&choice, &none) && !choice_is_idle(&choice, &some));
+	ck_assert(choice_is_idle(&choice, &none.address) &&
+		  !choice_is_idle(&choice, &some.address));
 	ck_assert(!tells(first));
 	hear_wish(first, OLD);
 	run(NONE, true);
-	ck_assert(!choice_is_idle(&choice, &none) && !tells(first) && differs(first));
+	ck_assert(!choice_is_idle(&choice, &none.address) && !tells(first) && differs(first));
 	hear(first, some, (struct service_choice){some.address, 1});
 	ck_assert(tells(first) && tells(second));
 }
@@ -392,6 +404,51 @@ START_TEST(a_new_member_inherits_nothing_with_a_place)
 }
 END_TEST
 
+START_TEST(a_new_name_needs_all_members_but_no_probe)
+{
+	struct service_wish wish = wish_for(OLD);
+	start_in_use();
+	strcpy(wish.name, "a.test");
+	hear(first, wish, choice.own.choice);
+	choice_run(&choice, h->c, &wish, true, now_ms);
+	ck_assert(uses(OLD, 2, true) && differs(second));
+	hear(second, wish, choice.own.choice);
+	choice_run(&choice, h->c, &wish, true, now_ms);
+	ck_assert(uses(OLD, 3, true));
+	ck_assert_str_eq(choice.own.choice.name, "a.test");
+}
+END_TEST
+
+START_TEST(only_a_holder_takes_the_choice_to_another_shard_id)
+{
+	start_in_use();
+	choice_follow_shard(&choice, h->c, true);
+	choice_follow_shard(&choice, h->c, false);
+	h->c->nodes[0].shard_id = node_fixture_id('n');
+	choice_follow_shard(&choice, h->c, true);
+	ck_assert(uses(OLD, 2, true));
+	h->c->nodes[0].shard_id = node_fixture_id('o');
+	choice_follow_shard(&choice, h->c, false);
+	ck_assert(uses(NONE, 0, false));
+}
+END_TEST
+
+START_TEST(a_lone_primary_of_a_cluster_needs_a_slot)
+{
+	start();
+	h->c->nodes[0].shard_id = node_fixture_id('n');
+	run(OLD, true);
+	ck_assert(uses(NONE, 0, false));
+	view_set_owner(h->c, 1, 0);
+	h->c->config.is_replica_set = true;
+	run(OLD, true);
+	ck_assert(uses(NONE, 0, false));
+	h->c->config.is_replica_set = false;
+	run(OLD, true);
+	ck_assert(uses(OLD, 1, false));
+}
+END_TEST
+
 int
 main(void)
 {
@@ -399,6 +456,7 @@ main(void)
 			 both_ports_and_both_families_must_match, the_absent_do_not_delay_a_start,
 			 a_founder_waits_for_one_member_but_may_end_the_use_alone,
 			 a_member_whose_status_arrives_is_not_absent,
+			 a_member_that_was_not_asked_lately_is_not_absent,
 			 use_changes_or_ends_only_when_all_agree,
 			 a_member_that_is_down_delays_a_change_or_an_end,
 			 ports_do_not_matter_for_an_end, a_running_member_that_falls_silent_differs,
@@ -409,5 +467,8 @@ main(void)
 			 a_member_that_lags_or_has_a_new_link_is_told_at_once,
 			 messages_use_only_a_link_that_a_pollis_member_has_bound,
 			 only_other_members_get_places_and_keep_them,
-			 a_new_member_inherits_nothing_with_a_place);
+			 a_new_member_inherits_nothing_with_a_place,
+			 a_new_name_needs_all_members_but_no_probe,
+			 only_a_holder_takes_the_choice_to_another_shard_id,
+			 a_lone_primary_of_a_cluster_needs_a_slot);
 }

@@ -346,6 +346,25 @@ redirect_name(enum redirect redirect)
 	return names[redirect];
 }
 
+/* After a handover the service address would lead a client back to the connection that it has here,
+ * so it gets the successor's own. If a node's address is not known yet, the client keeps the one
+ * that it has. */
+static void
+find_endpoint(const struct server *server, const struct call *call, uint32_t node,
+	      char endpoint[SLOT_ENDPOINT_MAX])
+{
+	const struct slot_table *t = server->group->slots;
+	struct session *session = call->session;
+	bool tls = session_uses_tls(session);
+	if (session_origin(session)->is_at_service &&
+	    slot_table_successor_of(t, node, call->key.slot, tls, endpoint)) {
+		if (session->origin == nullptr)
+			server->hooks.serve.handed_over(server->hooks.serve.owner, session);
+	} else if (!slot_table_endpoint_of(t, node, call->key.slot, tls, endpoint)) {
+		endpoint[0] = '\0';
+	}
+}
+
 static void
 write_error(struct server *server, const struct call *call, enum redirect redirect, uint32_t word,
 	    struct resp_writer *w)
@@ -364,10 +383,7 @@ write_error(struct server *server, const struct call *call, enum redirect redire
 		resp_error(w, texts[redirect]);
 		return;
 	}
-	/* If the node's address is not known yet, the client keeps the one that it has. */
-	if (!slot_table_endpoint_of(server->group->slots, slot_word_node(word), call->key.slot,
-				    session_uses_tls(call->session), endpoint))
-		endpoint[0] = '\0';
+	find_endpoint(server, call, slot_word_node(word), endpoint);
 	if (redirect == REDIRECT_ASK) {
 		resp_errorf(w, "ASK %u %s", call->key.slot, endpoint);
 		return;

@@ -126,7 +126,8 @@ struct session {
 	uint8_t replica_version; /* REPLCONF version: its major number; 0: not sent */
 	uint8_t replica_capa;    /* enum replica_capa */
 	enum transport transport;
-	bool is_loopback; /* its peer has an address such as 127.0.0.1 */
+	bool is_loopback;   /* its peer has an address such as 127.0.0.1 */
+	bool is_at_service; /* it has connected to the service address */
 	/* These come from the server's allocator, or are NULL. They may have any length. */
 	char *name, *lib_name, *lib_version;
 	/* REPLCONF ip-address and set-cluster-node-id, also from the allocator or NULL. */

@@ -460,6 +460,27 @@ START_TEST(unknown_extensions_are_passed_over_and_counted)
 }
 END_TEST
 
+START_TEST(a_service_endpoint_is_read_and_written_back)
+{
+	static const uint8_t both[] = "\0\0\0\30\x50\2\0\0"
+				      "192.0.2.10\0\0\0\0\0\0"
+				      "\0\0\0\20\x50\3\0\0"
+				      "a.test\0";
+	uint8_t long_ip[56] = "\0\0\0\70\x50\2";
+	uint8_t again[BUS_HEAD_SIZE + sizeof(both)];
+	struct bus_msg msg;
+	ck_assert_int_eq(decode_with(both, sizeof(both), 2, &msg), BUS_OK);
+	ck_assert_str_eq(msg.ping.service.ip, "192.0.2.10");
+	ck_assert_str_eq(msg.ping.service.name, "a.test");
+	msg.ping.gossip_count = 0;
+	ck_assert_uint_eq(bus_encoded_len(&msg), sizeof(again));
+	bus_encode(&msg, again);
+	ck_assert_mem_eq(again + BUS_HEAD_SIZE, both, sizeof(both));
+	memset(long_ip + 8, '1', BUS_IP_LEN);
+	ck_assert_int_eq(decode_with(long_ip, sizeof(long_ip), 1, &msg), BUS_DROP_EXTENSION);
+}
+END_TEST
+
 START_TEST(a_zone_is_read_and_one_that_is_too_long_is_skipped)
 {
 	uint8_t zone[16 + BUS_NAME_MAX] = "\0\0\0\20\0\10\0\0eu-1a";
@@ -698,6 +719,7 @@ main(void)
 		lengths_of_a_publish_do_not_wrap,
 		the_length_of_a_frame_is_known_from_its_first_bytes,
 		gossip_is_taken_up_to_its_limit, unknown_extensions_are_passed_over_and_counted,
+		a_service_endpoint_is_read_and_written_back,
 		a_zone_is_read_and_one_that_is_too_long_is_skipped,
 		random_keys_of_gossip_read_back_and_have_one_length,
 		a_name_is_taken_up_to_its_limit,

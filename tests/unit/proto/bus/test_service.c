@@ -67,6 +67,9 @@ expect_status(const struct service_status *want)
 	ck_assert(service_address_equal(&status.choice.address, &want->choice.address));
 	ck_assert_uint_eq(status.choice.number, want->choice.number);
 	ck_assert(status.choice.is_probed == want->choice.is_probed);
+	ck_assert(status.has_clients == want->has_clients);
+	ck_assert_str_eq(status.wish.name, want->wish.name);
+	ck_assert_str_eq(status.choice.name, want->choice.name);
 }
 
 static void
@@ -90,7 +93,7 @@ START_TEST(a_status_has_fixed_bytes)
 	const struct service_status want = {
 		.wish = {{{address_of("192.0.2.10"), address_of("2001:db8::a")}}, 6379, 6380},
 		.choice = {{{address_of("192.0.2.11")}}, 0x0102030405060708, true}};
-	uint8_t at[SERVICE_STATUS_LEN];
+	uint8_t at[SERVICE_STATUS_MAX];
 	ck_assert(span_equal(service_encode_status(&want, at), status_payload));
 	ck_assert_int_eq(decode(status_payload), SERVICE_STATUS);
 	expect_status(&want);
@@ -136,13 +139,22 @@ random_address(struct prng *prng, enum address_family family)
 	return address;
 }
 
+/* One in four is empty. */
+static void
+random_name(struct prng *prng, char name[SERVICE_NAME_MAX])
+{
+	size_t len = prng_below(prng, 4) == 0 ? 0 : prng_below(prng, SERVICE_NAME_MAX);
+	for (size_t i = 0; i < len; i++)
+		name[i] = (char)(i % 8 == 7 ? '.' : 'a' + prng_below(prng, 26));
+}
+
 START_TEST(random_statuses_survive_a_round_trip)
 {
 	struct prng prng;
 	prng_seed(&prng, 1);
 	for (unsigned i = 0; i < 2000; i++) {
 		struct service_status sent = {};
-		uint8_t at[SERVICE_STATUS_LEN];
+		uint8_t at[SERVICE_STATUS_MAX];
 		for (enum address_family family = 0; family < ADDRESS_FAMILIES; family++) {
 			sent.wish.address.of[family] = random_address(&prng, family);
 			sent.choice.address.of[family] = random_address(&prng, family);
@@ -151,6 +163,9 @@ START_TEST(random_statuses_survive_a_round_trip)
 		sent.wish.tls_port = (uint16_t)prng_next(&prng);
 		sent.choice.number = prng_next(&prng) >> (1 + i % 63);
 		sent.choice.is_probed = prng_below(&prng, 2) == 0;
+		sent.has_clients = prng_below(&prng, 2) == 0;
+		random_name(&prng, sent.wish.name);
+		random_name(&prng, sent.choice.name);
 		ck_assert_int_eq(decode(service_encode_status(&sent, at)), SERVICE_STATUS);
 		expect_status(&sent);
 	}
@@ -181,11 +196,35 @@ START_TEST(random_reports_of_every_size_survive_a_round_trip)
 }
 END_TEST
 
-START_TEST(a_status_has_only_one_length)
+START_TEST(a_status_without_names_has_only_one_length)
 {
 	for (size_t len = 0; len <= sizeof(status_bytes); len++)
 		ck_assert_int_eq(decode((struct span){status_bytes, len}),
 				 len == 78 ? SERVICE_STATUS : SERVICE_MALFORMED);
+}
+END_TEST
+
+static enum service_form
+decode_with_names(struct span names)
+{
+	uint8_t bytes[SERVICE_STATUS_MAX + 1];
+	memcpy(mempcpy(bytes, status_payload.at, status_payload.len), names.at, names.len);
+	return decode((struct span){bytes, status_payload.len + names.len});
+}
+
+START_TEST(names_are_two_host_names_with_a_zero_between)
+{
+	uint8_t longest[1 + SERVICE_NAME_MAX] = {0, [1 ... SERVICE_NAME_MAX] = 'a'};
+	ck_assert_int_eq(decode_with_names(SPAN("a.test\0b-1.test")), SERVICE_STATUS);
+	ck_assert_str_eq(status.wish.name, "a.test");
+	ck_assert_str_eq(status.choice.name, "b-1.test");
+	ck_assert_int_eq(decode_with_names(SPAN("a.test")), SERVICE_MALFORMED);
+	ck_assert_int_eq(decode_with_names(SPAN("a\0b\0")), SERVICE_MALFORMED);
+	ck_assert_int_eq(decode_with_names(SPAN("a b\0")), SERVICE_MALFORMED);
+	ck_assert_int_eq(decode_with_names((struct span){longest, SERVICE_NAME_MAX}),
+			 SERVICE_STATUS);
+	ck_assert_int_eq(decode_with_names((struct span){longest, sizeof(longest)}),
+			 SERVICE_MALFORMED);
 }
 END_TEST
 
@@ -240,7 +279,7 @@ START_TEST(fields_beyond_their_limits_are_malformed)
 	ck_assert_int_eq(decode_changed(status_payload, 69, "\x7f", 1), SERVICE_STATUS);
 	ck_assert_int_eq(decode_changed(status_payload, 69, "\x80\0\0\0\0\0\0\0", 8),
 			 SERVICE_MALFORMED);
-	ck_assert_int_eq(decode_changed(status_payload, 77, "\2", 1), SERVICE_MALFORMED);
+	ck_assert_int_eq(decode_changed(status_payload, 77, "\4", 1), SERVICE_MALFORMED);
 	ck_assert_int_eq(decode_changed(report_payload, 31, "\x03\xff\xff\xff", 4), SERVICE_REPORT);
 	ck_assert_int_eq(decode_changed(report_payload, 31, "\x04\0\0\0", 4), SERVICE_MALFORMED);
 	/* The MAC is that of a group. */
@@ -254,7 +293,8 @@ main(void)
 	return RUN_CASES("bus_service", a_status_has_fixed_bytes, a_report_has_fixed_bytes,
 			 random_statuses_survive_a_round_trip,
 			 random_reports_of_every_size_survive_a_round_trip,
-			 a_status_has_only_one_length,
+			 a_status_without_names_has_only_one_length,
+			 names_are_two_host_names_with_a_zero_between,
 			 a_report_ends_after_at_most_256_whole_changes, other_forms_are_malformed,
 			 addresses_that_no_host_can_have_are_malformed,
 			 fields_beyond_their_limits_are_malformed);

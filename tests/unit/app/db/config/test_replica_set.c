@@ -123,7 +123,8 @@ START_TEST(what_is_accepted_is_shown_in_a_form_that_means_the_same)
 }
 END_TEST
 
-#define PORT "ip 192.0.2.2/25 2001:db8::2/64\ngateway 192.0.2.1\n"
+#define PORT    "ip 192.0.2.2/25 2001:db8::2/64\ngateway 192.0.2.1\n"
+#define CLUSTER PORT "cluster-enabled yes\n"
 
 /* Returns why a node with these lines and this service address would not start, or "". */
 static const char *
@@ -149,7 +150,8 @@ START_TEST(a_service_address_is_shown_rewritten_and_removed)
 	ck_assert_ptr_nonnull(strstr(file, "\nservice-address 192.0.2.10 2001:db8::10\n"));
 
 	const struct service_address both = config.service_address;
-	ck_assert_int_eq(config_set(&config, name, "192.0.2.20 x", false, error), CONFIG_BAD_VALUE);
+	ck_assert_int_eq(config_set(&config, name, "192.0.2.20 x_y", false, error),
+			 CONFIG_BAD_VALUE);
 	ck_assert(service_address_equal(&config.service_address, &both));
 	ck_assert_int_eq(config_set(&config, name, "2001:db8::10", false, error), CONFIG_OK);
 	ck_assert(!service_address_equal(&config.service_address, &both));
@@ -166,6 +168,19 @@ START_TEST(an_unfit_service_address_is_refused_with_its_cause)
 		const char *lines, *service, *cause; /* no cause: it is accepted */
 	} cases[] = {
 		{PORT, "192.0.2.10", "needs replica-set"},
+		{CLUSTER, "192.0.2.10", nullptr},
+		{CLUSTER, "192.0.2.10 2001:db8::10 db-1.example.org", nullptr},
+		{CLUSTER, "192.0.2.10 a.test b.test", "at most one host name"},
+		{CLUSTER, "192.0.2.10 192.0.2.300", "an IP address"},
+		{CLUSTER "cluster-announce-hostname n.test\n", "192.0.2.10", "add a host name"},
+		{CLUSTER "cluster-announce-hostname n.test\n", "192.0.2.10 a.test", nullptr},
+		{CLUSTER "cluster-announce-ip 192.0.2.2\n", "192.0.2.10", nullptr},
+		{CLUSTER "cluster-announce-ip 198.51.100.2\n", "192.0.2.10 a.test",
+		 "endpoint-type"},
+		{CLUSTER
+		 "cluster-announce-ip 198.51.100.2\ncluster-preferred-endpoint-type hostname\n",
+		 "192.0.2.10 a.test", nullptr},
+		{LINE PORT, "192.0.2.10 a.test", "remove the name"},
 		{LINE, "192.0.2.10", "set interface"},
 		{LINE, "\"\"", nullptr},
 		{LINE PORT, "192.0.2.10 192.0.2.20", "at most one"},

@@ -207,19 +207,18 @@ END_TEST
 START_TEST(endpoints_follow_the_preferred_type)
 {
 	static const struct {
-		const char *type, *hostname, *expected;
+		enum endpoint_type type;
+		const char *hostname, *expected;
 	} cases[] = {
-		{"ip", "", "10.0.0.2:7000"},
-		{"hostname", "n.x", "n.x:7000"},
-		{"hostname", "", "?:7000"},
-		{"unknown-endpoint", "n.x", ":7000"},
+		{ENDPOINT_IP, "", "10.0.0.2:7000"},
+		{ENDPOINT_HOSTNAME, "n.x", "n.x:7000"},
+		{ENDPOINT_HOSTNAME, "", "?:7000"},
+		{ENDPOINT_UNKNOWN, "n.x", ":7000"},
 	};
-	char text[SLOT_ENDPOINT_MAX], error[160];
+	char text[SLOT_ENDPOINT_MAX];
 	fresh();
 	for (size_t i = 0; i < sizeof(cases) / sizeof(cases[0]); i++) {
-		ck_assert_int_eq(config_set(&config, "cluster-preferred-endpoint-type",
-					    cases[i].type, true, error),
-				 CONFIG_OK);
+		view->config.preferred_endpoint = cases[i].type;
 		snprintf(view->nodes[other].hostname, BUS_NAME_MAX, "%s", cases[i].hostname);
 		publish_slots(table, view, &config);
 		ck_assert(slot_table_endpoint(table, other, text));
