@@ -11,6 +11,9 @@ the cluster has recovered within 30 s.
 shard, where clients may meet no error but redirections, and where nothing that was answered OK may
 be lost, waited for or not.
 
+--addresses gives each shard a service address. Its clients return there after each error, and after
+every fault each shard's primary must hold it, alone.
+
 Needs root, /dev/net/tun, build/release (scripts/build) and, for --stock, redis-server. It removes
 everything that it created.
 Exit status: 0 on success. Otherwise 1: the seed, the violation and the key's history are printed,
@@ -50,7 +53,11 @@ def arguments() -> argparse.Namespace:
     parser.add_argument("--lcores", type=int, choices=(1, 3), default=1, help="data lcores of each Pollis node")
     parser.add_argument("--faults", metavar="KIND,KIND", help="only these kinds (tests/lab/chaos/run.py)")
     parser.add_argument("--hand-back", type=int, metavar="N", help="rounds of manual failovers to the replica and back")
-    return parser.parse_args()
+    parser.add_argument("--addresses", action="store_true", help="each shard has a service address")
+    options = parser.parse_args()
+    if options.addresses and options.stock != "none":
+        parser.error("--addresses excludes --stock")
+    return options
 
 
 PAIRS: dict[str, list[tuple[int | str, int | str]]] = {
@@ -89,14 +96,19 @@ def main() -> int:
     seed = options.seed if options.seed is not None else int(time.time()) & 0xffffff
     os.environ["POLLIS_SHAPE"] = "one" if options.lcores == 1 else "three"
     from lab import Cluster, Routers
+    from lab.chaos.address_faults import Switch
     from lab.chaos.members import OPTIONS
     from lab.chaos.run import Run, Unhealed
+    from lab.service_cluster import service_of
     pairs = PAIRS[options.stock]
     ours = sum(isinstance(who, int) for pair in pairs for who in pair)
     print(f"chaos: seed {seed}, stock {options.stock} ({options.version}), {options.lcores} data lcores", flush=True)
-    with Cluster(ours, stock=6 - ours, options=OPTIONS, network=Routers, version=options.version) as lab:
+    services = [service_of(shard) for shard in range(len(pairs)) if options.addresses]
+    directives = {who: ["--service-address", ip] for (ip, _), pair in zip(services, pairs) for who in pair}
+    with Cluster(ours, stock=6 - ours, options=OPTIONS, network=Switch if services else Routers, version=options.version,
+                 own_options=lambda who: directives.get(who, ())) as lab:
         run = Run(lab, pairs, seed, only=options.faults.split(",") if options.faults else None, strict=options.hand_back is not None,
-                  restarts=options.restarts, pace=options.pace)
+                  restarts=options.restarts, pace=options.pace, services=services)
         try:
             run.begin()
             if options.hand_back is not None:

@@ -43,6 +43,7 @@ class Client(Background):
         self.run_of, self.shard = run, shard
         self.random = random.Random(f"{run.seed}/{name}")
         self.members = [run.lab.address(who) for who in run.pairs[shard]]
+        self.members = run.services[shard:shard + 1] or self.members
         self.address = self.members[0]
         self.connection = None
         self.operations = []

@@ -32,7 +32,8 @@ their default timeouts, so --timeout changes only the waits.
 
 --address gives the set a service address. All clients use only that, from three machines. A machine's
 neighbour entry may stay with a primary that is replaced, and a primary's host may thaw with requests
-in its queue after its successor has taken writes.
+in its queue after its successor has taken writes. With --silences it gives the first shard a service
+address, and more clients there.
 
 Needs root, /dev/net/tun, build/release (scripts/build) and the stock servers (scripts/install-deps
 --all). It removes everything that it created.
@@ -55,7 +56,7 @@ from lab.chaos.address_faults import faulty_address
 from lab.chaos.lossless import MEMBERS, NEW_MEMBERS, Shard, create_cluster
 from lab.chaos.new_shard import NewShard
 from lab.chaos.set_faults import faulty_set
-from lab.chaos.silences import LAYOUTS, TIMEOUT_MS, SilentShard
+from lab.chaos.silences import LAYOUTS, TIMEOUT_MS, ShardAtAddress, SilentShard
 from lab.chaos.workload import Workload
 from lab.silent_host import watched
 
@@ -74,7 +75,7 @@ def arguments() -> argparse.Namespace:
     kind.add_argument("--always", action="store_true", help="run with appendfsync always")
     kind.add_argument("--silences", choices=LAYOUTS, help="let the primaries of this cluster fall silent")
     parser.add_argument("--set", action="store_true", help="run a replica set; --always may be added")
-    parser.add_argument("--address", action="store_true", help="with --set: all clients use a service address")
+    parser.add_argument("--address", action="store_true", help="with --set or --silences: clients use a service address")
     parser.add_argument("--lcores", type=int, choices=(1, 2, 3), default=2,
                         help="data lcores of each member (2)")
     parser.add_argument("--kernel", action="store_true",
@@ -86,8 +87,8 @@ def arguments() -> argparse.Namespace:
     options = parser.parse_args()
     if options.set and (options.off or options.silences):
         parser.error("--set excludes --off and --silences")
-    if options.address and (options.kernel or not options.set):
-        parser.error("--address needs --set, and excludes --kernel")
+    if options.address and (options.kernel or not (options.set or options.silences)):
+        parser.error("--address needs --set or --silences, and excludes --kernel")
     return options
 
 
@@ -126,7 +127,7 @@ def keep_logs(shard: Shard | SilentShard, seed: int) -> pathlib.Path:
     for path in pathlib.Path(shard.lab.folder).iterdir():
         if path.suffix in (".log", ".conf"):
             shutil.copy(path, kept)
-    for who in shard.workload.members:
+    for who in (who for who in shard.workload.members if who != 0):
         with contextlib.suppress(Down):
             (kept / f"{who}.info").write_bytes(shard.lab.ask(who, "INFO", "replication", seconds=1))
     return kept
@@ -136,7 +137,7 @@ def keep_logs(shard: Shard | SilentShard, seed: int) -> pathlib.Path:
 def shard_of(options: argparse.Namespace) -> Iterator[Shard | SilentShard]:
     if options.silences:
         with watched(LAYOUTS[options.silences], TIMEOUT_MS, "--idle-mode", "adaptive") as site:
-            yield SilentShard(site, options.pause / 1000, options.seed)
+            yield (ShardAtAddress if options.address else SilentShard)(site, options.pause / 1000, options.seed)
         return
     if options.set:
         faulty = faulty_address if options.address else faulty_set

@@ -75,6 +75,22 @@ def whole(lab):
     return f"{bad} are suspected" if bad else None
 
 
+def misplaced_address(lab, services):
+    """None when the primaries of a whole cluster hold the addresses, clients reach them there, and all maps name them."""
+    try:
+        for pair, service in zip(shards(lab), services):
+            states = [fields(lab.ask(who, "INFO", "replication")).get("service_address_state") for who in pair]
+            if states != ["holding", "standby"]:
+                return f"{pair} are {states}"
+            with Connection(service, ASK_S) as node:
+                if node.call("CLUSTER", "MYID") != lab.ask(pair[0], "CLUSTER", "MYID"):
+                    return f"{service} does not lead to {pair[0]}"
+        maps = {who: [(owner[0].decode(), owner[1]) for _, _, owner, *_ in lab.ask(who, "CLUSTER", "SLOTS")] for who in lab.everybody()}
+    except Down as down:
+        return f"no answer: {down}"
+    return next((f"{who} names {named}" for who, named in maps.items() if named != services), None)
+
+
 def shards(lab):
     """[(primary, replica)] of a whole cluster, by the first slot."""
     members = survey(lab)

@@ -17,7 +17,7 @@ import time
 
 from lab import Connection, Down, Refusal, became, check, fields
 from lab.chaos.clients import Noise, Reader, Writer, version_of
-from lab.chaos.members import ASK_S, describe, form, heal, shards, whole
+from lab.chaos.members import ASK_S, describe, form, heal, misplaced_address, shards, whole
 from lab.chaos.history import ACKED, APPLIED, Final, Write, check_history
 
 SLOTS = 16384
@@ -38,9 +38,10 @@ class Unhealed(Exception):
 
 
 class Run:
-    def __init__(self, lab, pairs, seed, only=None, strict=False, restarts=False, pace=1.0):
+    def __init__(self, lab, pairs, seed, only=None, strict=False, restarts=False, pace=1.0, services=()):
         """only: names of kinds of faults, else all; strict: no client may meet an error but redirections, and nothing answered OK may be lost."""
         self.lab, self.pairs, self.seed, self.strict = lab, pairs, seed, strict
+        self.services = services  # the address of each shard, if they have any
         self.pace = pace  # factor for the pauses between the requests of each client
         kinds = [*KINDS, *([RESTART] if restarts else []), *(BY_NAME if only else [])]
         self.kinds = [kind for kind, weight in kinds for _ in range(weight) if only is None or kind.__name__ in only]
@@ -61,6 +62,7 @@ class Run:
 
     def begin(self):
         form(self.lab, self.pairs)
+        self.until(self.whole, "the cluster is formed", HEALED_S)
         for i in range(len(self.pairs)):
             mine = [Writer(self, i, f"w{i}{chr(97 + n)}") for n in range(WRITERS)]
             self.writers += mine
@@ -70,6 +72,9 @@ class Run:
         self.begun = time.monotonic()
         for client in self.clients():
             client.start()
+
+    def whole(self):
+        return whole(self.lab) or (misplaced_address(self.lab, self.services) if self.services else None)
 
     def clients(self):
         return self.writers + self.readers + self.noise
@@ -136,7 +141,7 @@ class Run:
             if self.again.random() < 0.3:
                 self.strike_again(self.again.choice(self.pairs[shard]))
             self.doing += "; healing"
-            self.healed_in = max(self.healed_in, self.until(lambda: whole(self.lab), "whole after " + self.doing, HEALED_S))
+            self.healed_in = max(self.healed_in, self.until(self.whole, "whole after " + self.doing, HEALED_S))
 
     def strike_again(self, who):
         """It is shorter than the node timeout: a failover to a replica that has not caught up could lose writes."""
@@ -174,7 +179,7 @@ class Run:
                     self.pairs = shards(self.lab)
                     self.count["failover"] = self.count.get("failover", 0) + 1
                     self.play([failover(self, shard)])
-                    self.healed_in = max(self.healed_in, self.until(lambda: whole(self.lab), "whole after " + self.doing, HEALED_S))
+                    self.healed_in = max(self.healed_in, self.until(self.whole, "whole after " + self.doing, HEALED_S))
 
     # ---- the end ----
 

@@ -9,11 +9,12 @@ import collections
 import datetime
 import random
 import time
-from collections.abc import Sequence
+from collections.abc import Callable, Sequence
 
-from lab import Down, check, wait_until
+from lab import Down, Who, check, wait_until
 from lab.chaos.lossless import AGAIN_S, LONG_FAULT_S
-from lab.chaos.workload import Workload
+from lab.chaos.workload import WRITER_KINDS, Workload
+from lab.service_cluster import service_of
 from lab.silent_host import FAULTS, FEW_SLOTS, ONE, PAIRS, Site
 from lab.sync_shard import WAIT_S
 
@@ -25,6 +26,16 @@ TIMEOUT_S = TIMEOUT_MS / 1000
 class FirstShardWorkload(Workload):
     def may_use(self, slot: int) -> bool:
         return slot >= FEW_SLOTS
+
+
+class AddressWorkload(FirstShardWorkload):
+    """The node 0 stands for the service address. Only writes there show that the shard goes on."""
+
+    def address(self, node: Who) -> tuple[str, int]:
+        return service_of(0) if node == 0 else super().address(node)
+
+    def run_client(self, node: Who, kinds: Sequence[str]) -> None:
+        super().run_client(0 if kinds is WRITER_KINDS else node, kinds)
 
 
 class SilentShard:
@@ -91,11 +102,13 @@ class SilentShard:
         others = [who for who in self.site.shard.members if who != absent]
         self.outlast_fault(self.random.choice(others) if len(others) > 1 else absent, "a second fault")
 
+    def last_writer(self) -> int:
+        return int(self.workload.acked_by)
+
     def pauses(self) -> None:
         """Each ends near the moment of an election, and the next may meet the sync that follows."""
         for _ in range(self.random.randint(1, 4)):
-            how, who = self.random.choice(("stop", "stop", "cut")), self.workload.acked_by
-            assert isinstance(who, int)
+            how, who = self.random.choice(("stop", "stop", "cut")), self.last_writer()
             self.note(f"short {how}s", who)
             with self.site.fault(how, who):
                 time.sleep(self.random.uniform(0.6, self.random.choice((1.4, 3))) * TIMEOUT_S)
@@ -107,3 +120,21 @@ class SilentShard:
         self.settle()
         time.sleep(self.random.uniform(0.1, 0.5))
         self.counts["episodes"] += 1
+
+
+class ShardAtAddress(SilentShard):
+    """All writers use the shard's service address. Readers are there, and at each member."""
+
+    def __init__(self, site: Site, pause_s: float, seed: int) -> None:
+        super().__init__(site, pause_s, seed)
+        self.workload = AddressWorkload(site.lab, [*site.shard.members, 0], pause_s)
+        for who in site.shard.members:
+            self.lab.ask(who, "CONFIG", "SET", "service-address", service_of(0)[0])
+            self.lab.own_options = self.with_address(self.lab.own_options, who)
+
+    @staticmethod
+    def with_address(options: Callable[[Who], Sequence[str]], member: int) -> Callable[[Who], Sequence[str]]:
+        return lambda who: [*options(who), *(["--service-address", service_of(0)[0]] if who == member else [])]
+
+    def last_writer(self) -> int:
+        return next((who for who, state in self.site.shard.states().items() if state.get("service_address_state") == "holding"), self.primary)
