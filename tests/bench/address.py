@@ -53,6 +53,7 @@ from lab.resp import Connection
 from lab.sentinel_clients import KINDS, Settings, Writer, program
 from lab.sentinels import STOCK, StockSentinels, WithSentinels
 from lab.service_address import FAULTS, ServiceSet
+from lab.service_cluster import TAG, ServiceCluster
 
 PARTS = ("gaps", "aim", "connections", "valkey")
 VALKEY_FAULTS = ("kill", "freeze")
@@ -96,8 +97,9 @@ numbers = itertools.count(1)  # of elements and messages
 class Prober(failover_probe.Punctual):
     """Writes at some servers until one accepts that. Then it gives each client something to do there."""
 
-    def __init__(self, addresses: Sequence[tuple[str, int]], clients: Clients) -> None:
+    def __init__(self, addresses: Sequence[tuple[str, int]], clients: Clients, publish: str) -> None:
         super().__init__("prober", WRITE_S)
+        self.verb = publish
         self.links: dict[tuple[str, int], Connection | None] = dict.fromkeys(addresses)
         self.clients = list(clients.values())
         self.primary: Connection | None = None
@@ -109,7 +111,7 @@ class Prober(failover_probe.Punctual):
         """A server may close its clients when its role changes."""
         try:
             link = self.links[address] = self.links[address] or Connection(address, HANG_S)
-            link.call("INCR", "prober")
+            link.call("INCR", TAG + "prober")
             return link
         except Down:
             self.links[address] = None
@@ -132,7 +134,7 @@ class Prober(failover_probe.Punctual):
         More follow at a lower rate, because redis-py subscribes again just before it raises an error."""
         is_for_all = next(self.turns) % PUBLISH_AGAIN_TURNS == 0
         messages = {client: next(numbers) for client in self.clients if client.kind == "subscribed" and (is_for_all or client not in self.awaited)}
-        primary.send(*(("PUBLISH", client.label, n) for client, n in messages.items()))
+        primary.send(*((self.verb, client.label, n) for client, n in messages.items()))
         self.awaited = {client: n for client, n in messages.items() if primary.receive() == 1} | self.awaited
 
     def turn(self) -> None:
@@ -172,20 +174,21 @@ def started(commands: Commands, settings: Settings, kinds: Sequence[str] = KINDS
         for name, argv in commands.items():
             url = settings.url if LIBRARIES[name].by_url else ""
             for kind in kinds:
-                client = clients[name, kind] = Writer(programs, f"{name}-{kind}", argv, settings._replace(kind=kind, url=url))
+                client = clients[name, kind] = Writer(programs, f"{TAG}{name}-{kind}", argv, settings._replace(kind=kind, url=url))
             wait_until(client.version, client.describe, START_S)  # all starts at once would cause a failover
         yield clients
 
 
-def fail_over(lab: WithSentinels, clients: Clients, strike: Callable[[Who], object]) -> tuple[Who, Gaps]:
+def fail_over(lab: WithSentinels | ServiceCluster, clients: Clients, strike: Callable[[Who], object]) -> tuple[Who, Gaps]:
     """Returns the primary that was struck, and the gaps."""
-    with running(prober := Prober([lab.address(who) for who in lab.members], clients)):
+    publish = "SPUBLISH" if isinstance(lab, ServiceCluster) else "PUBLISH"
+    with running(prober := Prober([lab.address(who) for who in lab.members], clients, publish)):
         hanging = prober.await_clients(START_S)
     check(not hanging, f"all clients work before the fault: {[client.describe() for client in hanging]}")
     time.sleep(QUIET_S)
     primary = lab.ready()
-    prober = Prober([lab.address(who) for who in lab.members if who != primary], clients)
-    witness = failover_probe.Writer(Connection(lab.address(primary), HANG_S), "witness", WRITE_S, ends_at=(Down, Refusal))
+    prober = Prober([lab.address(who) for who in lab.members if who != primary], clients, publish)
+    witness = failover_probe.Writer(Connection(lab.address(primary), HANG_S), TAG + "witness", WRITE_S, ends_at=(Down, Refusal))
     with running(witness, prober):
         witness.await_more()
         strike(primary)
@@ -244,10 +247,10 @@ def print_tables(title: str, rounds: Rounds) -> None:
             print(f"{name:13}", *(f"{ms:10.0f}" if math.isfinite(ms) else f"{'hangs':>10}" for ms in cells), flush=True)
 
 
-def missed_limits(rounds: Rounds) -> list[str]:
+def missed_limits(rounds: Rounds, more_ms: int = 0) -> list[str]:
     return [f"{name} needs {excess:.0f} ms more than the server after {fault}"
             for fault, faults in rounds.items() for name in faults[0] if name != SERVER and (limit_ms := LIBRARIES[name].limit_ms)
-            if (excess := median(faults, name) - median(faults, SERVER)) > limit_ms]
+            if (excess := median(faults, name) - median(faults, SERVER)) > limit_ms + more_ms]
 
 
 def say_aim(met: bool, text: str) -> None:

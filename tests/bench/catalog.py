@@ -15,6 +15,7 @@ BENCHMARKS = {
     "address": Benchmark("address", "a service address: the gap of each library, beside Valkey's sentinels; new connections", "release", "--long"),
     "backup": Benchmark("backup", "the pause of pollis-backup, and the time and memory of a restore", "node", "--all"),
     "bulk": Benchmark("bulk", "saves and rewrites on a slow disk, and a migration of mixed data", "release", "--all"),
+    "cluster-address": Benchmark("cluster_address", "cluster clients' gaps with service addresses, without, and with Valkey", "release", "--long"),
     "busy-set": Benchmark("busy_set", "a replica set: writers on a full link beside Valkey, and silent members beside a release", "release", "--all"),
     "cuts": Benchmark("cuts", "the recovery of a shard after a cut, a killed container and SIGTERM", "release", "--all"),
     "distance": Benchmark("distance", "a replica that is far away or slow", "node", "--long"),

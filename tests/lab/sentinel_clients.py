@@ -1,4 +1,4 @@
-"""Client libraries that use a key through sentinels, or through one plain address.
+"""Client libraries that use a key through sentinels, through one plain address, or in a cluster.
 
 The programs are tests/interop/clients/sentinel.*. Each takes Settings as JSON, prints its library's
 version, and repeats a call that has raised an error. It prints the Unix time and the value after
@@ -7,7 +7,7 @@ each success. What it calls depends on its kind:
     busy        INCR, all the time
     idle        INCR, once for each line of its input
     blocked     BLPOP without a timeout
-    subscribed  SUBSCRIBE; the key is its channel
+    subscribed  SUBSCRIBE, or SSUBSCRIBE in a cluster; the key is its channel
 """
 from __future__ import annotations
 
@@ -52,6 +52,7 @@ class Settings(NamedTuple):
     pause_ms: int = 5
     url: str = ""  # a library that takes a URL gets nothing else
     kind: str = "busy"
+    cluster: bool = False  # the addresses are a cluster's. Ruby's and PHP's programs lack this
 
 
 class Writer:

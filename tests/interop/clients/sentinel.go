@@ -19,6 +19,7 @@ func main() {
 			Host string
 			Port int
 		}
+		Cluster bool
 		Connect time.Duration `json:"connect_ms"`
 		Reply   time.Duration `json:"reply_ms"`
 		Pause   time.Duration `json:"pause_ms"`
@@ -36,7 +37,9 @@ func main() {
 		options.Addrs = append(options.Addrs, fmt.Sprintf("%s:%d", address.Host, address.Port))
 	}
 	var client redis.UniversalClient
-	if settings.URL == "" {
+	if settings.Cluster {
+		client = redis.NewClusterClient(&redis.ClusterOptions{Addrs: options.Addrs})
+	} else if settings.URL == "" {
 		client = redis.NewUniversalClient(&options)
 	} else if parsed, err := redis.ParseURL(settings.URL); err == nil {
 		client = redis.NewClient(parsed)
@@ -49,7 +52,11 @@ func main() {
 	call := func() error {
 		switch settings.Kind {
 		case "subscribed":
-			for message := range client.Subscribe(ctx, settings.Key).Channel() {
+			subscribe := client.Subscribe
+			if settings.Cluster {
+				subscribe = client.SSubscribe
+			}
+			for message := range subscribe(ctx, settings.Key).Channel() {
 				report(message.Payload)
 			}
 			return nil

@@ -3,11 +3,12 @@
 const readline = require("node:readline");
 const { setTimeout: wait } = require("node:timers/promises");
 
-const { name, addresses, url, password, key, kind, connect_ms, reply_ms, pause_ms } = JSON.parse(process.argv[3]);
+const { name, addresses, url, password, key, kind, cluster, connect_ms, reply_ms, pause_ms } = JSON.parse(process.argv[3]);
 const report = (value) => console.log((Date.now() / 1000).toFixed(3), String(value));
 
 function ioredis() {
 	const Redis = require("ioredis");
+	if (cluster) return new Redis.Cluster(addresses, { shardedSubscribers: kind === "subscribed" }).on("error", () => {});
 	return new Redis(url || {
 		password,
 		...(name ? { name, sentinels: addresses } : addresses[0]),
@@ -18,6 +19,7 @@ function ioredis() {
 
 async function nodeRedis() {
 	const library = require("redis");
+	if (cluster) return library.createCluster({ rootNodes: addresses.map((socket) => ({ socket })) }).on("error", () => {}).connect();
 	const connecting = connect_ms ? { connectTimeout: connect_ms } : {};
 	// Its default strategy does not reconnect after socketTimeout.
 	const socket = { ...connecting, ...(reply_ms && { socketTimeout: reply_ms, reconnectStrategy: pause_ms }) };
@@ -35,10 +37,10 @@ async function nodeRedis() {
 
 // It takes neither a URL nor sentinels.
 function glide() {
-	const { GlideClient, Logger } = require("valkey-glide");
+	const { GlideClient, GlideClusterClient, Logger } = require("valkey-glide");
 	Logger.init("off");
-	const pubsubSubscriptions = { channelsAndPatterns: { 0: new Set([key]) }, callback: ({ message }) => report(message) };
-	return GlideClient.createClient({ addresses, credentials: { password }, ...(kind === "subscribed" && { pubsubSubscriptions }) });
+	const pubsubSubscriptions = { channelsAndPatterns: { [cluster ? 2 : 0]: new Set([key]) }, callback: ({ message }) => report(message) };
+	return (cluster ? GlideClusterClient : GlideClient).createClient({ addresses, ...(password && { credentials: { password } }), ...(kind === "subscribed" && { pubsubSubscriptions }) });
 }
 
 // Each library renews a subscription by itself.
@@ -47,13 +49,13 @@ const library = {
 		package: "ioredis",
 		open: ioredis,
 		pop: async (client) => (await client.blpop(key, 0))[1],
-		subscribe: (client) => client.on("message", (_, message) => report(message)).subscribe(key),
+		subscribe: (client) => client.on(cluster ? "smessage" : "message", (_, message) => report(message))[cluster ? "ssubscribe" : "subscribe"](key),
 	},
 	"node-redis": {
 		package: "redis",
 		open: nodeRedis,
 		pop: async (client) => (await client.blPop(key, 0)).element,
-		subscribe: (client) => client.subscribe(key, report),
+		subscribe: (client) => client[cluster ? "sSubscribe" : "subscribe"](key, report),
 	},
 	"valkey-glide": {
 		package: "valkey-glide",

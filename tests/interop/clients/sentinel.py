@@ -3,13 +3,16 @@ import json
 import sys
 import time
 
-from redis import Redis, RedisError, Sentinel, __version__
+from redis import Redis, RedisCluster, RedisError, Sentinel, __version__
+from redis.exceptions import RedisClusterException
 
 settings = json.loads(sys.argv[1])
 addresses = [(each["host"], each["port"]) for each in settings["addresses"]]
 timeouts = {option: settings[name] / 1000 for name, option in
             (("connect_ms", "socket_connect_timeout"), ("reply_ms", "socket_timeout")) if settings[name]}
-if settings["name"]:
+if settings["cluster"]:
+    client = RedisCluster(*addresses[0])
+elif settings["name"]:
     # By default it tries a dead sentinel three more times, after pauses of up to 2, 4 and 8 s.
     options = {**timeouts, "retry": None} if timeouts else None
     client = Sentinel(addresses, sentinel_kwargs=options, **timeouts).master_for(settings["name"], password=settings["password"])
@@ -26,14 +29,20 @@ def report(value: int | bytes) -> None:
 
 def call() -> bool:
     try:
-        if kind == "subscribed":
+        if kind == "subscribed" and settings["cluster"]:
+            with client.pubsub() as subscriber:
+                subscriber.ssubscribe(key)
+                while True:
+                    if message := subscriber.get_sharded_message(ignore_subscribe_messages=True, timeout=1):
+                        report(message["data"])
+        elif kind == "subscribed":
             with client.pubsub(ignore_subscribe_messages=True) as subscriber:
                 subscriber.subscribe(key)
                 for message in subscriber.listen():
                     report(message["data"])
         else:
             report(client.blpop([key], 0)[1] if kind == "blocked" else client.incr(key))
-    except RedisError:
+    except (RedisError, RedisClusterException):
         return False
     return True
 
