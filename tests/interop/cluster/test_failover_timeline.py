@@ -73,6 +73,7 @@ def test_the_cluster_script_shows_a_failover():
         assert "Killed the primary 10.78.0.11" in out and "cause crash_notice" in out
         assert re.findall(r"^  (\w+) +[\d.]+ ms", out, re.MULTILINE) == [*STEPS, "total"]
         assert re.search(r"gap of [\d.]+ ms.*\n.*lost: 0 of [1-9].*another shard: 0\.", out), out
+        assert "A plain client of redis://10.78.0.211 saw a gap" in out, out
         wait_until(lambda: "master_link_status:up" in run(
             "ip", "netns", "exec", "pollis-cl", "redis-cli", "-h", "10.78.0.11", "INFO").stdout,
             "node 1 is back as a replica")

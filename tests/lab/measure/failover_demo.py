@@ -11,7 +11,7 @@ import time
 
 from lab import PORT, Connection, Down, Refusal, wait_until
 from lab.background import Background, running
-from lab.measure.failover_probe import GIVE_UP_S, STEPS, Outcome, Shard, probe, ready_shard
+from lab.measure.failover_probe import GIVE_UP_S, STEPS, Outcome, Shard, key_at, probe, ready_shard
 
 FAULTS = {"kill": ("Killed", signal.SIGKILL), "freeze": ("Froze", signal.SIGSTOP)}
 MEANINGS = {
@@ -27,9 +27,9 @@ MEANINGS = {
 class PlainClient(Background):
     """Writes at one address, and connects again after an error. No timeout helps it to leave a lost host."""
 
-    def __init__(self, ip: str) -> None:
+    def __init__(self, ip: str, key: str) -> None:
         super().__init__("at the service address", 0.001)
-        self.ip = ip
+        self.ip, self.key = ip, key
         self.link: Connection | None = None
         self.writes = self.lost = self.value = 0
         self.acknowledged_s = self.gap_s = 0.0
@@ -37,7 +37,7 @@ class PlainClient(Background):
     def turn(self) -> None:
         try:
             self.link = self.link or Connection((self.ip, PORT), GIVE_UP_S)
-            value = self.link.call("INCR", "plain-client")
+            value = self.link.call("INCR", self.key)
         except (Down, Refusal):
             self.hang_up()
             return
@@ -71,12 +71,12 @@ def show(ip: str, how: str, shard: Shard, outcome: Outcome) -> None:
 
 def main() -> None:
     ip, pid, how, service_ip = sys.argv[1], int(sys.argv[2]), sys.argv[3], sys.argv[4]
-    clients = [PlainClient(service_ip)] if service_ip else []
     try:
         shard = wait_until(lambda: ready_shard((ip, PORT)),
                            f"the cluster is ok, and {ip} has a replica that is in sync",
                            tolerate=(Down,))
         assert shard
+        clients = [PlainClient(service_ip, f"{{{key_at(shard.primary)}}}plain")] if service_ip else []
         with running(*clients):
             for client in clients:
                 client.await_write()
