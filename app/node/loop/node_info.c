@@ -318,11 +318,9 @@ node_transport(const struct session *session, char *at, size_t size)
 	const struct client *client = client_of_session(session);
 	struct text l = {.at = at, .size = size};
 	struct conn_figures f;
+	char figures[CONN_FIGURES_TEXT_MAX];
 	conn_figures(client->conn, &f);
-	text_add(&l, " tcp=%s rtt=%u rttvar=%u rto=%u mss=%u retrans=%u", f.state, f.rtt,
-		 f.rtt_deviation, f.rto, f.mss, f.retransmits);
-	text_add(&l, " cwnd=%u snd-wnd=%u rcv-wnd=%u unacked=%u unsent=%u", f.congestion_window,
-		 f.send_window, f.receive_window, f.unacknowledged, f.unsent);
+	text_add(&l, " %s", conn_figures_text(&f, ' ', figures));
 	return l.len;
 }
 
