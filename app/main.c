@@ -32,6 +32,7 @@
 #include "app/node/keeper/keeper_duty.h"
 #include "app/node/loop/control.h"
 #include "app/node/loop/node.h"
+#include "app/sys/memory/eal_heap.h"
 #include "app/sys/memory/mapping.h"
 #include "app/sys/process/crash_report.h"
 #include "app/sys/process/libraries.h"
@@ -440,6 +441,16 @@ log_shared_cores(const struct eal_lcores *lcores)
 			    lcores->data_count, cores, cores == 1 ? "" : "s");
 }
 
+static void
+fix_size(void)
+{
+	uint64_t taken = eal_heap_fix_size();
+	if (taken > 0)
+		log_notice("memory: EAL was given no size, so the node has taken all %lu MB of "
+			   "hugepages that it could get. Set -m to leave some for other programs",
+			   taken >> 20);
+}
+
 /* If the wait ends first, EAL tells whether that node is in the way. */
 static void
 await_stopping_nodes(const struct footprint *own)
@@ -451,12 +462,19 @@ await_stopping_nodes(const struct footprint *own)
 	stopping_await_others(own, STOPPING_WAIT_MS - STOPPING_QUIET_MS);
 }
 
-static void
-take_place(const struct footprint *footprint, struct service *service)
+static bool
+take_place(const struct footprint *footprint, struct service *service, char error[ERROR_MAX])
 {
 	service->records = footprint_open_records();
-	keeper_relieve_others(footprint, service->records);
-	footprint_record(footprint, service->records, getpid());
+	pid_t hung = keeper_relieve_others(footprint, service->records);
+	if (hung == 0)
+		footprint_record(footprint, service->records, getpid());
+	else
+		snprintf(error, ERROR_MAX,
+			 "the previous node, process %d, was killed, but still waits for its disk "
+			 "and may write to its files: start again when it has ended",
+			 (int)hung);
+	return hung == 0;
 }
 
 static int
@@ -484,8 +502,8 @@ run(struct config *config, const struct config_files *files, struct launch *laun
 		return fail("cannot block signals");
 	/* Such an EAL needs nothing that a keeper holds, so the two can work at the same time. */
 	bool eal_is_private = config_is_portless(config) && launch->eal_count <= 1;
-	if (!eal_is_private)
-		take_place(&footprint, &service);
+	if (!eal_is_private && !take_place(&footprint, &service, error))
+		return fail(error);
 	if (shared)
 		open_files_prepare(config->maxclients);
 	if (shared && !eal_defaults_add(launch, config))
@@ -493,8 +511,8 @@ run(struct config *config, const struct config_files *files, struct launch *laun
 	if ((shared ? eal_start_without_port : eal_start)(launch->eal_count, launch->eal, &lcores,
 							  error) < 0)
 		return fail(error);
-	if (eal_is_private)
-		take_place(&footprint, &service);
+	if (eal_is_private && !take_place(&footprint, &service, error))
+		return fail(error);
 	int status = EXIT_FAILURE;
 	crash_log_enable(config->crash_log_enabled);
 	crash_install(report_crash);
@@ -503,6 +521,7 @@ run(struct config *config, const struct config_files *files, struct launch *laun
 		config_log_warnings(config, files);
 		log_shared_cores(&lcores);
 		eal_log_warnings();
+		fix_size();
 		ulimits_log_warnings();
 		status = serve(config, &service, &lcores, ending);
 	} else {

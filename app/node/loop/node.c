@@ -799,12 +799,11 @@ share_out_memory(struct local_node *node)
 		log_notice("memory: this build uses malloc(), and has no limit of its own");
 		return;
 	}
-	size_t most = capacity + machine_free_hugepages();
-	node->group.capacity = most;
+	node->group.capacity = capacity;
 	if (overdraft == 0) {
 		size_t affordable = RTE_MIN(machine_ordinary_memory(), mapping_allowance()) / 2;
 		affordable = RTE_MAX(OVERDRAFT_MIN, affordable);
-		overdraft = RTE_MIN(most, affordable);
+		overdraft = RTE_MIN(capacity, affordable);
 	}
 	/* The kernel may refuse it with vm.overcommit_memory 2, or a limit on addresses. */
 	while (overdraft > 0 && arena_open_overdraft(overdraft) < 0)

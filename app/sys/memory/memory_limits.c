@@ -192,10 +192,3 @@ limits_used_swap(void)
 {
 	return number_in("/proc/self/status", "VmSwap:") * 1024;
 }
-
-uint64_t
-limits_free_hugepages(void)
-{
-	return number_in("/proc/meminfo", "HugePages_Free:") *
-	       number_in("/proc/meminfo", "Hugepagesize:") * 1024;
-}

@@ -18,4 +18,3 @@ uint64_t limits_unused(void);
  * the private memory that it has swapped out. */
 uint64_t limits_free_swap(void);
 uint64_t limits_used_swap(void);
-uint64_t limits_free_hugepages(void);

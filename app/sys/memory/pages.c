@@ -11,6 +11,7 @@
 #include <rte_malloc.h>
 #include <rte_memory.h>
 
+#include "app/sys/memory/eal_heap.h"
 #include "app/sys/memory/mapping.h"
 #include "app/sys/memory/obstacles.h"
 #include "app/sys/memory/shared.h"
@@ -31,6 +32,8 @@
 /* pages_take_rest() leaves so much to the control lcore and the drivers, until the pool is full. */
 #define LEFT_SHARE 8u
 #define LEFT_MIN   ((size_t)16 << 20)
+/* Even then so much stays in EAL's heap, for the mail of CONFIG SET and of CLUSTER commands. */
+#define LEFT_ALWAYS ((size_t)1 << 20)
 /* Emptying an area takes a pass over all keys, so it has 1/64 of the pool more than was asked for.
  * The next is due when no range has half of that. */
 #define AREA_SHARE   64u
@@ -107,6 +110,8 @@ static bool
 add_block(size_t size, int socket_id)
 {
 	size = RTE_ALIGN_CEIL(size, mapping_is_chosen() ? PURGE_WINDOW : EXTENT_PAGE);
+	if (!mapping_is_chosen() && pool.promised > 0 && pool.total + size > pool.promised)
+		return false;
 	void *at = mapping_is_chosen() ? mapping_grow(size) : take_near(size, socket_id);
 	if (at == NULL)
 		return false;
@@ -118,8 +123,8 @@ add_block(size_t size, int socket_id)
 	return true;
 }
 
-/* Adds a block of at least this size. Once the hugepages are used up, each further request would
- * cost system calls, so there is only one for each size and second. */
+/* Adds a block of at least this size. Once the memory is used up, each further request would cost
+ * a search or system calls, so there is only one for each size and second. */
 static bool
 grow(size_t least, int socket_id)
 {
@@ -483,10 +488,12 @@ pages_take_rest(void)
 		follow_limits();
 		return;
 	}
+	eal_heap_close();
 	pthread_mutex_lock(&pool.lock);
-	pool.promised = pool.total;
+	size_t before = pool.total, rest = 0;
 	for (unsigned i = 0; i < rte_socket_count(); i++)
-		pool.promised += take_rest_of(rte_socket_id_by_idx(i));
+		rest += take_rest_of(rte_socket_id_by_idx(i));
+	pool.promised = before + rest - RTE_MIN(rest, LEFT_ALWAYS);
 	publish_lack();
 	pthread_mutex_unlock(&pool.lock);
 }
@@ -519,7 +526,7 @@ size_t
 pages_capacity(void)
 {
 	pthread_mutex_lock(&pool.lock);
-	size_t bytes = mapping_is_chosen() ? pool.promised : RTE_MAX(pool.total, pool.promised);
+	size_t bytes = pool.promised;
 	pthread_mutex_unlock(&pool.lock);
 	return bytes - RTE_MIN(bytes, headroom_of(bytes));
 }

@@ -47,8 +47,8 @@ void pages_take_rest(void);
 void pages_purge_eal(void);
 /* Does the work of arena_fault_ahead(). */
 void pages_fault_ahead(void);
-/* Returns the bytes that the pool can have in use before it lacks pages. The figure grows if EAL
- * finds further hugepages. */
+/* Returns the bytes that the pool can have in use before it lacks pages. Call it after
+ * pages_take_rest(). */
 size_t pages_capacity(void);
 /* Closes an area that is longer than size, unless a long range of that size is free. Its users must
  * have room elsewhere: in free pages, or in the holes that their own pages have. Returns false if

@@ -67,9 +67,3 @@ machine_ordinary_memory(void)
 	uint64_t bytes = limits_available();
 	return rte_eal_has_hugepages() ? bytes : bytes - RTE_MIN(bytes, machine_memory());
 }
-
-uint64_t
-machine_free_hugepages(void)
-{
-	return rte_eal_has_hugepages() ? limits_free_hugepages() : 0;
-}

@@ -21,9 +21,8 @@ void machine_probe(struct machine *machine);
 /* Returns the size of EAL's heaps, used or free. Any lcore may
  * call it: it takes a lock, but makes no system call. */
 uint64_t machine_memory(void);
-/* These make system calls, and return bytes. The first is the memory outside hugepages that is
- * available to the process or its container. The second is what EAL may still add to its heaps. */
+/* Returns the bytes outside hugepages that are available to the process or its container. It makes
+ * system calls. */
 uint64_t machine_ordinary_memory(void);
-uint64_t machine_free_hugepages(void);
 /* Returns a digest of the kernel's boot id, or 0 if that is hidden. It makes system calls. */
 uint64_t machine_boot_digest(void);

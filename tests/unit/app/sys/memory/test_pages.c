@@ -43,6 +43,11 @@ START_TEST(the_capacity_counts_all_memseg_lists_and_can_be_taken)
 	while (user.taken < usable - 2 * UNIT)
 		ck_assert_ptr_nonnull(pages_take(&user, NULL, UNIT / 16, EXTENT_PAGE));
 	ck_assert_uint_eq(*pages_lack(), 0);
+	while (pages_take(&user, NULL, EXTENT_PAGE, EXTENT_PAGE) != NULL)
+		continue;
+	struct rte_malloc_socket_stats left; /* for mail */
+	ck_assert_int_eq(rte_malloc_get_socket_stats(user.socket_id, &left), 0);
+	ck_assert_uint_ge(left.heap_freesz_bytes, LEFT_ALWAYS - 16 * BLOCK_OVERHEAD);
 }
 END_TEST
 
