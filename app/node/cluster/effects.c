@@ -247,6 +247,8 @@ publish_orders(struct cluster_node *node)
 	if (memcmp(orders, &node->orders, sizeof(*orders)) == 0)
 		return;
 	memcpy(&node->orders, orders, sizeof(*orders));
+	/* CLUSTER RESET HARD gives a primary a new ID without a change of role. */
+	store_id(facts->node_id, &view_myself(node->cluster)->id);
 	shared_words_write(&facts->orders_version, facts->orders, orders,
 			   REPL_FACTS_WORDS(*orders));
 	idle_wake(facts->first_idle);
