@@ -13,5 +13,5 @@ install_data('systemd/grant-vfio', 'systemd/prepare-service-address', install_di
 install_data('container/entrypoint', 'container/probe', install_dir: data / 'pollis/container', install_mode: 'rwxr-xr-x')
 install_data('container/statefulset.yaml', 'container/statefulset-shared.yaml', 'container/replica-set.yaml', install_dir: data / 'pollis/container')
 install_data('pollis.conf', 'haproxy.cfg', install_dir: data / 'pollis')
-install_man('pollis.1', 'pollis-backup.1', 'pollis-status.1', 'pollis-bench.1', 'pollis-hugepages.8', 'pollis-capture.8', 'pollis-report.8', 'pollis-slots.8')
+install_man('pollis.1', 'pollis-backup.1', 'pollis-cluster.1', 'pollis-status.1', 'pollis-bench.1', 'pollis-hugepages.8', 'pollis-capture.8', 'pollis-report.8', 'pollis-slots.8')
 run_target('package', command: files('../../scripts/package'))

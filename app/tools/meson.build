@@ -11,6 +11,13 @@ endforeach
 install_data('pollis_backup/pollis-backup', install_dir: data / 'pollis/pollis_backup', install_mode: 'rwxr-xr-x')
 install_symlink('pollis-backup', install_dir: get_option('bindir'),
   pointing_to: get_option('prefix') / data / 'pollis/pollis_backup/pollis-backup')
+foreach module : ['__init__', 'acl', 'balance', 'conditions', 'create', 'directives', 'job', 'joining', 'leaving', 'mover', 'node', 'passwords',
+  'placement', 'replicas', 'rollout', 'shards', 'survey', 'users', 'weights']
+  install_data('pollis_cluster' / module + '.py', install_dir: data / 'pollis/pollis_cluster')
+endforeach
+install_data('pollis_cluster/pollis-cluster', install_dir: data / 'pollis/pollis_cluster', install_mode: 'rwxr-xr-x')
+install_symlink('pollis-cluster', install_dir: get_option('bindir'),
+  pointing_to: get_option('prefix') / data / 'pollis/pollis_cluster/pollis-cluster')
 foreach module : ['__init__', 'node', 'offloads', 'peer', 'report', 'series', 'shard']
   install_data('pollis_report' / module + '.py', install_dir: data / 'pollis/pollis_report')
 endforeach

@@ -31,6 +31,7 @@ BENCHMARKS = {
     "limits": Benchmark("limits", "latency and CPU use against fixed limits", "release", "--test"),
     "lossless": Benchmark("lossless", "SET with sync-replication", "release"),
     "lost-host": Benchmark("lost_host", "the gap of a synchronous shard, beside etcd", "release", "--long"),
+    "many-members": Benchmark("many_members", "pollis-cluster set against pollis-status, on 1,000 mock nodes"),
     "memory": Benchmark("memory", "bytes per key and per element"),
     "migration": Benchmark("migration", "the time to move slots atomically", "release"),
     "one-writer": Benchmark("one_writer", "one client with the append-only file, on the same wire"),

@@ -162,6 +162,9 @@ class MockMembers:
         info = f"run_id:{self.ids[number]}\r\nrole:{'master' if number < self.shard_count else 'slave'}\r\ncluster_enabled:1\r\n"
         return self.encoded({"CLUSTER MYID": self.ids[number], "CLUSTER INFO": "cluster_state:ok\r\n"}.get(command, info if "INFO" in command else []))
 
+    def answer(self, number: int, words: list[str]) -> bytes:
+        return self.reply(number, " ".join(words[:2]))
+
     def serve(self) -> None:
         """The tools send these requests one at a time, so each is one segment."""
         while self.is_running:
@@ -171,7 +174,7 @@ class MockMembers:
                     connection = end.accept()[0]
                     self.selector.register(connection, selectors.EVENT_READ, (number, connection))
                 elif request := end.recv(65536):
-                    end.sendall(self.reply(number, " ".join(request.decode().split("\r\n")[2:5:2])))
+                    end.sendall(self.answer(number, request.decode().split("\r\n")[2::2]))
                 else:
                     self.selector.unregister(end)
                     end.close()

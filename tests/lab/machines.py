@@ -102,6 +102,7 @@ def install() -> None:
             path.parent.mkdir(parents=True, exist_ok=True)
             shutil.copy(source, path)
     os.symlink("/usr/share/pollis/pollis_backup/pollis-backup", f"{COPY}/usr/bin/pollis-backup")
+    os.symlink("/usr/share/pollis/pollis_cluster/pollis-cluster", f"{COPY}/usr/bin/pollis-cluster")
     os.symlink("/usr/share/pollis/monitoring/pollis-status", f"{COPY}/usr/bin/pollis-status")
     for name in ("lib/systemd/system/pollis.service", "share/pollis/systemd/service_address.conf"):
         unit = pathlib.Path(COPY, "usr", name)

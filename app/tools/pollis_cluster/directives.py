@@ -1,0 +1,85 @@
+"""The command set."""
+from __future__ import annotations
+
+import re
+
+from pollis_backup.report import Failure
+from pollis_cluster.job import Job
+from pollis_cluster.joining import check_address_is_free
+from pollis_cluster.node import Node, Refused, service_addresses
+from pollis_cluster.rollout import Rollout, new_password
+from pollis_tool import counted, decode
+
+SECRETS = {"requirepass", "masterauth", "primaryauth", "tls-key-file-pass", "tls-client-key-file-pass"}
+OWN = re.compile(r"(cluster|replica|slave)-announce-(ip|hostname|human-nodename|client-ipv[46])|bind-source-addr")
+NUMERIC = ("timeout", "maxclients", "tcp-keepalive", "slowlog-max-len")  # all servers have these
+
+
+def parse_directives(words: list[str]) -> dict[str, str]:
+    directives = {name.lower(): value for name, value in zip(words[::2], words[1::2])}
+    if len(directives) * 2 != len(words):
+        raise Failure("give each directive once, and with one value. Put a value of several words in quotes")
+    for name, value in directives.items():
+        if not re.fullmatch(r"[\w.-]+", name):
+            raise Failure(f"{name!r} is not the name of a directive")
+        if name in SECRETS and value not in ("", "-"):
+            raise Failure(f"other users can read arguments, so give - as the value of {name}, and the password on standard input. "
+                          "To change the password while clients run, use add-password")
+    secret = new_password() if any(directives.get(name) for name in SECRETS) else ""
+    return {name: secret if name in SECRETS and value else value for name, value in directives.items()}
+
+
+def try_directives(node: Node, directives: dict[str, str]) -> None:
+    """CONFIG SET changes nothing if a value is wrong, and names the first such directive."""
+    wrong = next(name for name in NUMERIC if name not in directives)
+    try:
+        node.ask("CONFIG", "SET", *(word for pair in directives.items() for word in pair), wrong, "no-number")
+    except Refused as error:
+        if f"'{wrong}'" not in error.reply:
+            raise
+
+
+def choose_nodes(job: Job, rollout: Rollout, directives: dict[str, str]) -> None:
+    cluster = job.cluster
+    shard = cluster.shard_of([cluster.member(job.args.shard)]) if job.args.shard else None
+    if directives.get("service-address") and cluster.contact.id:
+        if not shard and not cluster.contact.in_set and len(cluster.serving()) > 1:
+            raise Failure("each shard needs a service-address of its own. Name one shard with --shard")
+        try:
+            addresses = service_addresses(directives["service-address"])
+        except ValueError as error:
+            raise Failure(f"service-address: {error}") from error
+        if not cluster.contact.in_set:
+            shard = shard or next(iter(cluster.serving()), None)
+            check_address_is_free(cluster, addresses, shard.nodes if shard else rollout.nodes)
+    if shard:
+        rollout.nodes = [node for node in rollout.nodes if node in shard.nodes]
+        rollout.missed = {node: error for node, error in rollout.missed.items() if node in shard.nodes}
+    for name, value in directives.items():
+        if value and OWN.fullmatch(name) and len(rollout.nodes) + len(rollout.missed) > 1:
+            raise Failure(f"each node needs its own {name}. Use CONFIG SET")
+
+
+def shown(name: str, value: str) -> str:
+    return "the new password" if name in SECRETS and value else f'"{value}"'
+
+
+def set_directives(job: Job) -> str:
+    directives = parse_directives(job.args.words)
+    if set(NUMERIC) <= directives.keys():
+        raise Failure(f"set one of {', '.join(NUMERIC)} by a command of its own")
+    if directives.get("requirepass") and job.args.user in (None, "default"):
+        job.cluster.logins.append((None, directives["requirepass"]))
+    rollout = Rollout(job)
+    choose_nodes(job, rollout, directives)
+    rollout.check(lambda node: try_directives(node, directives))
+    rollout.announce([f"Set {name} to {shown(name, value)} on {counted(len(rollout.nodes), 'node')}" for name, value in directives.items()])
+
+    def change(node: Node) -> tuple[bytes | None, ...]:
+        node.ask("CONFIG", "SET", *(word for pair in directives.items() for word in pair))
+        return tuple(map(node.config(*directives).get, directives))
+
+    results = rollout.change(change)
+    rollout.save(users="requirepass" in directives)
+    values = next(iter(results.values()), ())
+    return rollout.finish(", ".join(f"{name} is {shown(name, decode(value or b''))}" for name, value in zip(directives, values)))
