@@ -45,13 +45,9 @@ def choose_nodes(job: Job, rollout: Rollout, directives: dict[str, str]) -> None
     if directives.get("service-address") and cluster.contact.id:
         if not shard and not cluster.contact.in_set and len(cluster.serving()) > 1:
             raise Failure("each shard needs a service-address of its own. Name one shard with --shard")
-        try:
-            addresses = service_addresses(directives["service-address"])
-        except ValueError as error:
-            raise Failure(f"service-address: {error}") from error
         if not cluster.contact.in_set:
             shard = shard or next(iter(cluster.serving()), None)
-            check_address_is_free(cluster, addresses, shard.nodes if shard else rollout.nodes)
+            check_address_is_free(cluster, service_addresses(directives["service-address"]), shard.nodes if shard else rollout.nodes)
     if shard:
         rollout.nodes = [node for node in rollout.nodes if node in shard.nodes]
         rollout.missed = {node: error for node, error in rollout.missed.items() if node in shard.nodes}

@@ -8,7 +8,7 @@ from pollis_backup.report import Failure
 from pollis_cluster import conditions
 from pollis_cluster.acl import Accounts
 from pollis_cluster.job import Job, NotYet, Pace, Working
-from pollis_cluster.node import Node, Refused, each, names, service_addresses
+from pollis_cluster.node import Node, Refused, each, names, service_addresses, service_words
 from pollis_cluster.placement import shared_risk
 from pollis_cluster.survey import Cluster
 from pollis_cluster.weights import dataset
@@ -69,7 +69,7 @@ class Outfit:
 
     def __init__(self, job: Job, model: Node, nodes: Sequence[Node], address: str) -> None:
         self.job, self.accounts, self.nodes = job, Accounts.of(model), nodes
-        self.address = " ".join(sorted(service_addresses(address), key=lambda text: ":" in text))
+        self.address = " ".join(service_words(address))
         self.steps = [step for node in nodes for step in self.accounts.plan_copy(node)]
         for node in nodes:
             job.notes += differences(model, node)

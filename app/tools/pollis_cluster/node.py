@@ -56,9 +56,19 @@ def resolve(address: str) -> list[tuple[str, int]]:
         return []
 
 
+def service_words(value: str) -> list[str]:
+    """Returns the words of a service-address directive in their usual order and spelling: IPv4, IPv6, and a host name."""
+    def ranked(word: str) -> tuple[int, str]:
+        try:
+            return (ip := ipaddress.ip_address(word)).version, str(ip)
+        except ValueError:
+            return 7, word
+
+    return [word for _, word in sorted(map(ranked, value.replace(",", " ").split()))]
+
+
 def service_addresses(value: str) -> frozenset[str]:
-    """Returns the addresses of a service-address directive in their usual spelling."""
-    return frozenset(str(ipaddress.ip_address(word)) for word in value.replace(",", " ").split())
+    return frozenset(service_words(value))
 
 
 class Node:
