@@ -56,6 +56,10 @@ def resolve(address: str) -> list[tuple[str, int]]:
         return []
 
 
+def endpoint(ip: str, port: int) -> str:
+    return f"[{ip}]:{port}" if ":" in ip else f"{ip}:{port}"
+
+
 def service_words(value: str) -> list[str]:
     """Returns the words of a service-address directive in their usual order and spelling: IPv4, IPv6, and a host name."""
     def ranked(word: str) -> tuple[int, str]:

@@ -4,7 +4,7 @@ from __future__ import annotations
 from pollis_backup.report import Failure
 from pollis_cluster import conditions, joining, leaving
 from pollis_cluster.job import Job, NotYet
-from pollis_cluster.node import Node, each, resolve
+from pollis_cluster.node import Node, each, endpoint, resolve
 from pollis_cluster.placement import crowding
 from pollis_cluster.survey import Cluster, Shard
 from pollis_cluster.weights import dataset
@@ -135,8 +135,7 @@ def set_list(job: Job, shard: Shard, old: Node | None, new: Node) -> str:
     if stale[1:]:
         raise Failure(f"no running member has the addresses {' and '.join(stale)}. Change replica-set with the command set")
     own = next((entry for entry in new.setting("replica-set").split()[1:] if set(resolve(entry)) & set(resolve(job.args.new))), None)
-    ip, port, _ = new.bus
-    return " ".join([name, *(own or (f"[{ip}]:{port}" if ":" in ip else f"{ip}:{port}") if entry in stale else entry for entry in listed)])
+    return " ".join([name, *(own or endpoint(*new.bus[:2]) if entry in stale else entry for entry in listed)])
 
 
 def change_lists(job: Job, nodes: list[Node], listing: str) -> None:

@@ -7,7 +7,7 @@ from collections.abc import Collection, Iterable, Sequence
 from dataclasses import dataclass
 
 from pollis_backup.report import Failure
-from pollis_cluster.node import Login, Node, Silent, each, pairs, resolve
+from pollis_cluster.node import Login, Node, Silent, each, endpoint, pairs, resolve
 from pollis_tool import SLOT_COUNT, Member, Peer, decode, read_members
 
 ID_PREFIX = re.compile(r"[0-9a-f]{8,40}")
@@ -80,6 +80,8 @@ class Cluster:
         for member in listed:
             node = self.members[member.id]
             node.listed = member
+            if "myself" in member.flags and member.address.startswith(":") and self.contact.bus[0]:  # a node learns its IP address from others
+                member.address = endpoint(self.contact.bus[0], int(member.address[1:]))
             if member.id not in self.guests:
                 has_own_address = not member.address.startswith(":") and not member.needs_tls
                 is_only_reached_here = "myself" in member.flags and (not has_own_address or len(listed) == 1)
@@ -166,7 +168,7 @@ class Cluster:
             rows.pop(node.id, None)
         found = [row for row in rows.values() if ID_PREFIX.fullmatch(name) and row.id.startswith(name)]
         if not found:
-            addresses = {f"[{ip}]:{port}" if ":" in ip else f"{ip}:{port}" for ip, port in resolve(name)}
+            addresses = {endpoint(ip, port) for ip, port in resolve(name)}
             found = [row for row in rows.values() if row.address in addresses]
         if found[1:]:
             raise Failure(f"{name} can mean several nodes. Give one of these IDs: {' '.join(row.id for row in found)}")
