@@ -4,6 +4,7 @@
     serving.py      checks that no other node has replaced a primary
     snapshot.py     gets a node's snapshot, as a replica would
     restore.py      copies the keys of each file to their present owners
+    recover.py      adds only those keys of a kept file that are missing
     target.py       a primary that gets keys, and the trials before the first write
     contents.py     what a file holds, slot by slot
     verify.py       checks files without a cluster

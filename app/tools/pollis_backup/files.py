@@ -23,7 +23,7 @@ CHUNK = 1 << 20
 HEADER_MAX = 1024
 # The list of slots comes after the functions, and after the first keys of other data lcores.
 SLOT_LIST_WITHIN = 64 << 20
-SLOT_LIST = re.compile(rb"\xfa\x0bshard-slots.{1,5}?[0-9a-f]{40} \d+((?: \d{1,5}-\d{1,5})*)", re.DOTALL)
+SLOT_LIST = re.compile(rb"\xfa\x0bshard-slots.{1,5}?([0-9a-f]{40}) \d+((?: \d{1,5}-\d{1,5})*)", re.DOTALL)
 # A snapshot ends with the byte 255 and, since RDB version 5, a checksum. redis-cli --rdb - adds the mark of a diskless sync.
 END = re.compile(rb"\xff(.{8})?([0-9a-f]{40})?\Z", re.DOTALL)
 END_SIZE_MAX = 49
@@ -132,11 +132,31 @@ def check_checksum(file: RdbFile, progress: Progress) -> None:
         raise Failure(f"{file.path} is damaged: its checksum is wrong")
 
 
-def listed_slots(path: Path) -> frozenset[int] | None:
-    """A Pollis node in a cluster lists its shard's slots in the file (app/data/persist/shard_slots.h)."""
+def find_slot_list(path: Path) -> re.Match[bytes] | None:
+    """A Pollis node in a cluster lists its shard's ID and slots in the file (app/data/persist/shard_slots.h)."""
     with open(path, "rb") as file:
-        listed = SLOT_LIST.search(file.read(SLOT_LIST_WITHIN))
-    return parse_slots(listed[1].decode()) if listed else None
+        return SLOT_LIST.search(file.read(SLOT_LIST_WITHIN))
+
+
+def listed_slots(path: Path) -> frozenset[int] | None:
+    return parse_slots(listed[2].decode()) if (listed := find_slot_list(path)) else None
+
+
+def listed_shard(path: Path) -> str | None:
+    return listed[1].decode() if (listed := find_slot_list(path)) else None
+
+
+def append_only_name(folder: Path) -> str:
+    """Returns the appendfilename with which the folder's files were written."""
+    names = [path.stem for path in folder.glob("*.manifest") if not path.name.startswith("temp-")]
+    if len(names) != 1:
+        raise Failure(f"{folder} is no folder of append-only files: it has {len(names)} files *.manifest instead of one")
+    return names[0]
+
+
+def read_append_only(folder: Path) -> RdbFile:
+    append_only_name(folder)
+    return RdbFile(folder, None, [], sum(file.stat().st_size for file in folder.iterdir()))
 
 
 def read_plain(path: Path) -> RdbFile:
@@ -160,7 +180,7 @@ def has_second_snapshot(content: mmap.mmap) -> bool:
 
 def unread_input(file: RdbFile) -> Iterator[str]:
     """The temporary node reads one snapshot, and ignores the rest. Call this once the file has been loaded."""
-    if not file.is_plain:
+    if not file.is_plain or file.path.is_dir():
         return
     with open(file.path, "rb") as source, mmap.mmap(source.fileno(), 0, access=mmap.ACCESS_READ) as content:
         tail = content[-END_SIZE_MAX:]

@@ -20,7 +20,7 @@ import time
 from collections.abc import Iterator
 from pathlib import Path
 
-from pollis_backup.files import CHUNK, CONVERSION
+from pollis_backup.files import CHUNK, CONVERSION, append_only_name
 from pollis_backup.report import Failure, Progress
 from pollis_backup.shards import Link, key_counts
 from pollis_tool import Peer, checked, decode
@@ -107,7 +107,17 @@ class Loader:
         return sorted(payloads - {b"$-1"})
 
 
-def start_node(folder: Path, log: int) -> subprocess.Popen[bytes]:
+def place_file(path: Path, folder: Path) -> dict[str, str]:
+    """Returns the directives with which a node loads it. A node writes to append-only files, so it gets a copy of those."""
+    if not path.is_dir():
+        (folder / "dump.rdb").symlink_to(path.resolve())
+        return DIRECTIVES
+    shutil.copytree(path, folder / "appendonlydir", copy_function=shutil.copyfile)
+    (folder / "appendonlydir").chmod(0o700)
+    return DIRECTIVES | {"appendonly": "yes", "appendfilename": append_only_name(path), "appendfsync": "no", "auto-aof-rewrite-percentage": "0"}
+
+
+def start_node(folder: Path, directives: dict[str, str], log: int) -> subprocess.Popen[bytes]:
     """Prefers the program that was installed beside the tool."""
     program = shutil.which("pollis", path=os.pathsep.join([os.path.dirname(sys.argv[0]), *os.get_exec_path()]))
     if program is None:
@@ -119,7 +129,7 @@ def start_node(folder: Path, log: int) -> subprocess.Popen[bytes]:
         if os.getppid() != tool:
             os._exit(1)
 
-    return subprocess.Popen([os.path.abspath(program), *(word for name, value in DIRECTIVES.items() for word in (f"--{name}", value))],
+    return subprocess.Popen([os.path.abspath(program), *(word for name, value in directives.items() for word in (f"--{name}", value))],
                             cwd=folder, stdin=subprocess.DEVNULL, stdout=log, stderr=log, start_new_session=True, preexec_fn=end_with_tool)
 
 
@@ -149,8 +159,7 @@ def load(path: Path, progress: Progress) -> Iterator[Loader]:
             folder, descriptor = Path(name), os.open(name, os.O_PATH)
             cleanup.callback(os.close, descriptor)
             socket = f"/proc/self/fd/{descriptor}/socket"  # the folder's own path may be too long for a socket
-            (folder / "dump.rdb").symlink_to(path.resolve())
-            node = cleanup.enter_context(start_node(folder, log.fileno()))
+            node = cleanup.enter_context(start_node(folder, place_file(path, folder), log.fileno()))
             cleanup.callback(node.kill)
             while (percent := percent_loaded(socket)) is not None:
                 if node.poll() is not None:

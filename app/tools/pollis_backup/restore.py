@@ -19,10 +19,10 @@ from pollis_backup.contents import Contents, examine, slot_of
 from pollis_backup.files import RdbFile, open_backup
 from pollis_backup.loader import Loader, load
 from pollis_backup.report import Failure, Progress, key_text, keys_text, refuse, slots_text
-from pollis_backup.shards import ALL_SLOTS, Link, check_unchanged, find_seed, find_shards
+from pollis_backup.shards import ALL_SLOTS, Link, Shard, check_unchanged, find_seed, find_shards
 from pollis_backup.target import Target
 from pollis_backup.verify import coverage_warnings, faults
-from pollis_tool import Refusal, counted
+from pollis_tool import Peer, Refusal, counted
 
 REFUSED_SHOWN_MAX = 20
 BATCH_MEMORY_FACTOR = 3  # another server may need this much more memory for a value than the temporary node
@@ -81,7 +81,7 @@ class Sender:
             self.rooms[target] -= cost
             self.send(target, keys)
 
-    def failure_of(self, link: Link, target: Target, key: bytes) -> str | None:
+    def failure_of(self, link: Link, target: Target, key: bytes, is_batch: bool = False) -> str | None:
         """Awaits a MIGRATE, and returns why it has failed. Raises Failure if the target takes no other key either."""
         try:
             link.receive()
@@ -89,6 +89,8 @@ class Sender:
             if not isinstance(error.__cause__, Refusal):
                 raise
             reason = str(error.__cause__)
+            if reason.startswith(f"{TARGET_SAYS}BUSYKEY"):  # only without REPLACE; it may hide the errors of other keys
+                return reason if is_batch else None
             if not reason.startswith((f"{TARGET_SAYS}ERR", f"{TARGET_SAYS}NOPERM")):
                 target.try_writing(key)
             if "payload version" in reason:
@@ -99,7 +101,7 @@ class Sender:
     def await_oldest(self) -> None:
         """The keys of a batch that has failed are sent singly, so that one of them does not cost the others."""
         link, target, keys = self.running.popleft()
-        if self.failure_of(link, target, keys[0]):
+        if self.failure_of(link, target, keys[0], is_batch=True):
             for key in keys:
                 link.send(target.migrate_command(self.database, [key]))
                 if reason := self.failure_of(link, target, key):
@@ -198,13 +200,18 @@ def try_everything(backup: list[Contents], targets: list[Target], args: argparse
         refuse([objection for target in targets for objection in target.value_objections(backup)], advice)
 
 
+def find_owners(seed: Peer, args: argparse.Namespace) -> list[Shard]:
+    shards = find_shards(seed, args)
+    if unowned := ALL_SLOTS.difference(*(shard.slots for shard in shards)):
+        raise Failure(f"no node of the cluster owns {slots_text(unowned)}")
+    return shards
+
+
 def restore(args: argparse.Namespace, progress: Progress) -> str:
     files = open_backup(args.paths, progress)
     seed = find_seed(args)
     backup = [examine(file, progress) for file in files]
-    shards = find_shards(seed, args)
-    if unowned := ALL_SLOTS.difference(*(shard.slots for shard in shards)):
-        raise Failure(f"no node of the cluster owns {slots_text(unowned)}")
+    shards = find_owners(seed, args)
     with contextlib.ExitStack() as cleanup:
         targets = [Target(shard, args, cleanup) for shard in shards]
         try_everything(backup, targets, args)

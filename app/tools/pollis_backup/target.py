@@ -62,7 +62,8 @@ class Target:
             return [key for key in keys if link.receive() == ":0"]
 
     def migrate_command(self, database: int, keys: list[bytes]) -> list[str | bytes]:
-        return ["MIGRATE", self.host, str(self.port), "", str(database), str(int(self.args.timeout * 1000) + 1), "COPY", "REPLACE", "KEYS", *keys]
+        return ["MIGRATE", self.host, str(self.port), "", str(database), str(int(self.args.timeout * 1000) + 1), "COPY",
+                *["REPLACE"] * self.args.replaces, "KEYS", *keys]
 
     def room(self) -> int:
         """Returns the bytes that it can take now without evicting a key."""
@@ -121,7 +122,9 @@ class Target:
                 try:
                     link.ask("SELECT", str(database))
                 except Failure as error:
-                    raise Failure(f"the backup needs database {database}: {error}") from error
+                    directive = "cluster-databases" if self.info.get("cluster_enabled") == "1" else "databases"
+                    advice = "" if "NOPERM" in str(error) else f". Restart the nodes with {directive} {database + 1} or more"
+                    raise Failure(f"the backup needs database {database}: {error}{advice}") from error
             if self.args.flush and (self.shard.slots or self.key_count):
                 self.attempt(link, "FLUSHALL", "?", harmless=(b"-ERR syntax error",))
             if self.args.flush and self.has_functions():

@@ -1,12 +1,11 @@
 """A primary starts from an RDB file that is older than a move (app/doc/operate/slot-migration.md)."""
-import os
 import pathlib
 import shutil
-import subprocess
 
 import pytest
 
-from lab import BUILD, SLOTS, Cluster, Down, Refusal, process, wait_until
+from lab import SLOTS, Cluster, Down, Refusal, wait_until
+from lab.backup import tool
 from lab.imports import POLLIS, VALKEY, WAIT_S, Site, tag_of
 from lab.manual import code_blocks
 from lab.settings import ROOT
@@ -105,8 +104,8 @@ def test_a_kept_file_is_never_overwritten():
 
 
 def test_the_manual_recovers_the_last_copy():
-    """The whole shards crash, and only the source's file has the keys. A client writes one anew."""
-    start, copy = code_blocks("operate/slot-migration.md")["Recovering keys from a kept file"]
+    """The whole shards crash, and only the source's file has the keys. A client writes one anew, and deletes one that has stayed."""
+    commands, = code_blocks("operate/durability.md")["Recovering keys from a kept file"]
     with Site([POLLIS], [POLLIS]) as site:
         lab = site.lab
         save_and_move(site, 1, 2)
@@ -116,15 +115,13 @@ def test_the_manual_recovers_the_last_copy():
         is_clean(site, 1)
         site.wait(lambda: lab.ask(2, "SET", KEYS[0], "new"), "the target serves")
         assert lab.ask(2, "DBSIZE") == 1
+        assert lab.ask(1, "DEL", STAYS) == 1
 
-        start = start.replace("/var/lib/pollis/dump.rdb", lab.path(1, "rdb")).replace("\npollis ", "\nexec pollis ")
-        environment = {**os.environ, "PATH": f"{BUILD}/app:{os.environ['PATH']}", "TMPDIR": lab.folder}
-        spare = process.start_server(["bash", "-ec", start], lab.path("spare", "log"), environment)
-        try:
-            subprocess.run(["bash", "-c", copy.replace("192.0.2.12 6379", "{} {}".format(*lab.address(2)))],
-                           check=False, timeout=WAIT_S)
-        finally:
-            process.end(spare)
+        count, copy = (line.replace("192.0.2.11", lab.endpoint(1)).replace("/var/lib/pollis/dump.rdb", lab.path(1, "rdb")).split()[1:]
+                       for line in commands.splitlines())
+        assert f"Would recover {len(KEYS) - 1} keys" in tool(*count) and lab.ask(2, "DBSIZE") == 1
+        assert f"Recovered {len(KEYS) - 1} keys" in tool(*copy)
+        assert lab.ask(1, "EXISTS", STAYS) == 0
         assert [lab.ask(2, "GET", key) for key in KEYS] == [b"new"] + [b"old"] * (len(KEYS) - 1)
 
 
