@@ -216,6 +216,13 @@ bool cluster_node_awaits_member(const struct cluster_node *node);
 /* Returns the number of the last state that is on disk. */
 uint64_t cluster_node_durable(const struct cluster_node *node);
 
+struct save_failures { /* of the attempts to write nodes.conf that will be repeated */
+	uint64_t count;
+	int last_errno;
+};
+
+struct save_failures cluster_node_save_failures(const struct cluster_node *node);
+
 /* Calls the inspector with the view, whose facts are current during that call, and with the number
  * of failed saves of nodes.conf. */
 typedef void cluster_inspector(void *owner, const struct cluster *c, uint64_t failed_saves);

@@ -25,9 +25,10 @@ struct save {            /* one at a time (cluster.h "One save at a time") */
 	uint64_t retry_at_ms; /* when to repeat a failed save; 0: none failed */
 	uint64_t begun_ms;    /* when the helper got the last text */
 	uint64_t fold_at_ms;  /* when a new text replaces appended lines; 0: none */
-	bool dirty;           /* something that has changed is not in the file yet */
-	bool waits;           /* the text is to be made when the helper is free */
-	bool extensible;      /* the file ends with a whole line of ours */
+	struct save_failures failures;
+	bool dirty;      /* something that has changed is not in the file yet */
+	bool waits;      /* the text is to be made when the helper is free */
+	bool extensible; /* the file ends with a whole line of ours */
 	bool with_helper;
 	bool fatal; /* a save has failed, and the node must exit (cluster_node.h "Failed saves") */
 	bool in_file; /* the last save is in the file, or may be written later */

@@ -306,6 +306,13 @@ landed(struct cluster_node *node)
 		    "delayed until the file is saved",
 		    s->job.path, rte_strerror(-result));
 	s->retry_at_ms = node->now_ms + DISK_RETRY_MS;
+	s->failures = (struct save_failures){s->failures.count + 1, -result};
+}
+
+struct save_failures
+cluster_node_save_failures(const struct cluster_node *node)
+{
+	return node->save.failures;
 }
 
 bool

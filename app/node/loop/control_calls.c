@@ -312,6 +312,7 @@ begin_call(struct control_call *control_call, const struct call *call)
 		session->flags |= SESSION_REPLY_SKIP;
 	}
 	control_call->silent = (session->flags & (SESSION_REPLY_OFF | SESSION_REPLY_SKIP)) != 0;
+	control_call->answered |= (uint32_t)!control_call->silent << control_call->done;
 	control_call->begun = true;
 	control_call->queued = t != NULL ? t->first : NULL;
 	if (t != NULL && !control_call->silent)
@@ -495,6 +496,7 @@ run_waiting(struct control_calls *o, uint64_t now_us)
 			return;
 		struct control_call_list *to =
 			progress == PROGRESS_DONE ? &o->settling : &o->replicating;
+		control_call->failed_saves = cluster_node_save_failures(o->cluster).count;
 		STAILQ_REMOVE_HEAD(&o->waiting, next);
 		STAILQ_INSERT_TAIL(to, control_call, next);
 	}
@@ -531,20 +533,43 @@ send_home(struct control_calls *o, struct waiter *p)
 	post(o, p->home, MAIL_REPLIES, (uintptr_t)p, 0);
 }
 
+/* See rule "Reply after a failed save". The error begins like that of Valkey's SAVECONFIG. */
+static void
+replace_replies(struct control_calls *o, const struct control_call *control_call, int error)
+{
+	struct waiter *p = control_call->waiter;
+	if (p->writer.failed)
+		return;
+	remote_parts_free(p->parts.first);
+	p->parts = (struct remote_parts){};
+	p->inline_len = 0;
+	p->failed = control_call->answered;
+	waiter_open(p, 0, &o->allocator);
+	for (int left = __builtin_popcount(control_call->answered); left > 0; left--)
+		resp_errorf(&p->writer,
+			    "ERR error saving the cluster node config: %s. Any change is kept, and "
+			    "takes effect once the file can be written",
+			    strerrordesc_np(error));
+	waiter_close(p);
+}
+
 /* Sends the replies whose state is on disk (rule "Reply after the save"). The others keep their
  * order. */
 static void
 reply_settled(struct control_calls *o)
 {
 	uint64_t durable = cluster_node_durable(o->cluster);
+	const struct save_failures failures = cluster_node_save_failures(o->cluster);
 	struct control_call_list all = STAILQ_HEAD_INITIALIZER(all);
 	struct control_call *control_call;
 	STAILQ_CONCAT(&all, &o->settling);
 	while ((control_call = STAILQ_FIRST(&all)) != NULL) {
 		STAILQ_REMOVE_HEAD(&all, next);
-		if (control_call->after > durable ||
-		    (control_call->forgets && cluster_node_awaits_member(o->cluster)) ||
-		    (control_call->changes_role && !repl_facts_role_is_settled(o->facts))) {
+		if (control_call->after > durable && failures.count > control_call->failed_saves) {
+			replace_replies(o, control_call, failures.last_errno);
+		} else if (control_call->after > durable ||
+			   (control_call->forgets && cluster_node_awaits_member(o->cluster)) ||
+			   (control_call->changes_role && !repl_facts_role_is_settled(o->facts))) {
 			STAILQ_INSERT_TAIL(&o->settling, control_call, next);
 			continue;
 		}

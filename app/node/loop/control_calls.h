@@ -12,6 +12,8 @@
  *   SETSLOT waits for it only if this node gets the slot. That of a new role or primary also waits
  *   until the data lcores have it. With sync-replication FORGET waits for the member's replacement,
  *   for a limited time.
+ * - Rule "Reply after a failed save". If an attempt to save fails meanwhile, the wait ends with an
+ *   error. That replaces all replies of the waiter, because they may tell of the unsaved state.
  * - Rule "Unsent mail". Mail that finds its ring full is kept in order and sent on a later turn.
  *   Its causes bound it: a reply for each client that waits, one for each slot that is given up,
  *   and the quiesce requests, of which none comes any more when a data lcore stands still:
@@ -64,6 +66,8 @@ struct control_call { /* a waiter of CLUSTER commands */
 	/* Number of the state that must be on disk before the reply (rule
 	 * "Reply after the save"). */
 	uint64_t after;
+	uint64_t failed_saves; /* their count when the calls had run */
+	uint32_t answered;     /* a bit for each call that is not silent */
 	struct setslot_wait setslot;
 };
 
