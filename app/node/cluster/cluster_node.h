@@ -201,8 +201,8 @@ void cluster_node_replicate_import(struct cluster_node *node, uint16_t slot);
 bool cluster_node_is_primary(const struct cluster_node *node);
 /* This is restart_may_get_copy(). */
 bool cluster_node_may_get_copy(const struct cluster_node *node);
-/* Returns whether the node must exit: it is a copy of a running node, or a save has failed under
- * cluster-config-save-behavior sync. */
+/* Returns whether the node must exit: it is a copy of a running node, its replica set has become a
+ * shard among others, or a save has failed under cluster-config-save-behavior sync. */
 bool cluster_node_must_exit(const struct cluster_node *node);
 /* Reports that the RDB file was loaded at start, with the number of keys in each slot. */
 void cluster_node_loaded(struct cluster_node *node, const uint32_t *slot_keys);

@@ -109,6 +109,7 @@ struct cluster_node {
 	bool link_was_up;                /* to our primary, in the last turn */
 	uint32_t grantee;                /* slot_claim.grantee in the last turn */
 	struct replica_set recorded_set; /* by set_folder_record() */
+	bool is_outgrown;                /* by set_folder_watch_shards() */
 	struct cluster_node_counters counters;
 };
 
@@ -128,13 +129,17 @@ bool save_is_over(const struct cluster_node *node);
  * state that is on disk and quiesced, or 0. */
 uint64_t save_turn(struct cluster_node *node);
 /* set_folder.c. Returns false, with the reason in error, if the view that was just loaded is not
- * that of this member of a replica set. */
+ * that of this member of a replica set, or the node is not ready to leave its set. */
 bool set_folder_fits(const struct cluster_node *node, char error[CLUSTER_NODE_ERROR_MAX]);
 /* Copies the directive replica-set and our place in it into the view. Returns whether that has
  * changed the view. Like set_folder_fits(), it may wait for DNS. */
 bool set_folder_record(struct cluster_node *node);
+/* Returns the set that the note names. A missing or damaged line gives one without a name. */
+struct replica_set set_folder_recorded(const struct set_note *note);
 /* Records the addresses after a CONFIG SET, and lets the next step save them. */
 void set_folder_follow_config(struct cluster_node *node);
+/* Ends a member that still has replica-set when its cluster has got a second shard. */
+void set_folder_watch_shards(struct cluster_node *node);
 /* knock.c. Begins the search for an original, after nodes.conf was read. Returns false, with the
  * reason in error, if the file is marked as a copy. */
 bool knock_begin(struct cluster_node *node, char error[CLUSTER_NODE_ERROR_MAX]);

@@ -318,7 +318,7 @@ cluster_node_save_failures(const struct cluster_node *node)
 bool
 cluster_node_must_exit(const struct cluster_node *node)
 {
-	return node->save.fatal || knock_has_found(node);
+	return node->save.fatal || knock_has_found(node) || node->is_outgrown;
 }
 
 bool
@@ -338,6 +338,7 @@ save_turn(struct cluster_node *node)
 			landed(node);
 	if (s->retry_at_ms != 0 && node->now_ms >= s->retry_at_ms)
 		submit(node);
+	set_folder_watch_shards(node);
 	write_if_due(node);
 	if (!save_is_over(node))
 		return 0;

@@ -7,18 +7,25 @@
  * A folder that has joined a set starts only under the set's name. On another machine it also needs
  * a list that says that the member has moved: without its old address, but with one of the others.
  * A restart at the same IP address needs no DNS.
+ *
+ * A set grows into a cluster when its members restart in cluster mode, one at a time. The folder
+ * allows that at the member's own address, if the configuration spells out what replica-set has
+ * implied. That start erases the record.
  */
 #include <stdio.h>
 #include <string.h>
 #include <strings.h>
 
 #include "app/db/config/set_settings.h"
+#include "app/db/exec/text.h"
 #include "app/node/cluster/cluster_node_state.h"
 #include "app/sys/process/bind.h"
+#include "app/sys/threads/log.h"
 #include "app/sys/threads/resolver.h"
 #include "cluster/core/persist.h"
 
 #define SEE_MANUAL "\"Lost and copied folders\" in one-shard.md has the other cases"
+#define SEE_GROWTH "See \"Growing into a cluster\" in one-shard.md"
 
 static_assert(SET_NOTE_MAX >= SET_NAME_MAX + SET_MEMBERS * SET_ADDRESS_MAX, "any line fits");
 static_assert(SET_NOTE_SELF_MAX >= SET_ADDRESS_MAX, "any address fits");
@@ -70,13 +77,14 @@ replace_all(char *text, char from, char to)
 		*text = to;
 }
 
-/* A damaged line gives a set without a name. */
-static struct replica_set
-recorded_set(struct set_note note)
+struct replica_set
+set_folder_recorded(const struct set_note *note)
 {
 	struct replica_set set = {0};
-	replace_all(note.line, ',', ' ');
-	replica_set_parse(note.line, &set);
+	char line[SET_NOTE_MAX];
+	memcpy(line, note->line, sizeof(line));
+	replace_all(line, ',', ' ');
+	replica_set_parse(line, &set);
 	return set;
 }
 
@@ -85,6 +93,22 @@ recorded_self(const struct set_note *note)
 {
 	struct set_address self;
 	return set_address_parse(note->self, &self) ? self : (struct set_address){0};
+}
+
+static bool
+is_name(const struct set_address *address)
+{
+	return address->host[0] != '\0' &&
+	       !address_parse(span_of(address->host), &(struct address){});
+}
+
+static enum owner
+owner_of_note(const struct config *config, const struct set_note *note)
+{
+	const struct set_address self = recorded_self(note);
+	return owner_of(config, note->ip, note->port) == OWNER_SELF
+		       ? OWNER_SELF
+		       : owner_of(config, self.host, self.port);
 }
 
 /* Returns whether the note has changed. */
@@ -117,6 +141,92 @@ record_self(const struct config *config, struct set_note *note, bool anew)
 	return self.port != 0 || note->self[0] != '\0';
 }
 
+/* ---- growing into a cluster ---- */
+
+/* Appends each directive without which the node would behave differently in cluster mode than it
+ * has in the set. A set writes to any of its databases, also while only some members have left. */
+static void
+list_missing(const struct config *config, const struct set_note *note, struct text *t)
+{
+	const struct set_address self = recorded_self(note);
+	struct config as_member = *config;
+	as_member.replica_set = set_folder_recorded(note);
+	if (!config->sync_replication)
+		text_add(t, ", sync-replication yes");
+	if (config_databases(config) < config_databases(&as_member))
+		text_add(t, ", cluster-databases %u", config_databases(&as_member));
+	if (config->cluster_shard_timeout_ms == 0)
+		text_add(t, ", cluster-shard-timeout %u", SET_SHARD_TIMEOUT_MS);
+	if (config_primary_password(config).len != config_primary_password(&as_member).len)
+		text_add(t, ", masterauth with the password of requirepass");
+	if (strcmp(config_announced_ip(config), config_announced_ip(&as_member)) != 0)
+		text_add(t, ", cluster-announce-ip %s", config_announced_ip(&as_member));
+	bool tls = config->tls_replication;
+	if (config_announced_port(config, tls) != config_announced_port(&as_member, tls))
+		text_add(t, ", cluster-announce-%sport %u", tls ? "tls-" : "",
+			 config_announced_port(&as_member, tls));
+	if (is_name(&self) && config->cluster_announce_hostname[0] == '\0')
+		text_add(t, ", cluster-announce-hostname %s", self.host);
+	if (config_priority(config) != config_priority(&as_member))
+		text_add(t, ", cluster-replica-priority in place of replica-priority");
+}
+
+static bool
+may_leave_set(const struct config *config, const struct set_note *note,
+	      char error[CLUSTER_NODE_ERROR_MAX])
+{
+	const struct replica_set recorded = set_folder_recorded(note);
+	char names[2 * SET_NOTE_MAX];
+	struct text missing = {.at = names, .size = sizeof(names)};
+	list_missing(config, note, &missing);
+	if (missing.len > 0) {
+		log_warning("To leave the replica set '%s' for cluster mode, this node needs:%.*s",
+			    recorded.name, (int)missing.len - 1, names + 1);
+		snprintf(error, CLUSTER_NODE_ERROR_MAX,
+			 "cluster-config-file belongs to the replica set '%s': correct dir or "
+			 "replica-set, or add the directives that the log names. " SEE_GROWTH,
+			 recorded.name);
+		return false;
+	}
+	if (owner_of_note(config, note) != OWNER_SELF) {
+		snprintf(error, CLUSTER_NODE_ERROR_MAX,
+			 "cluster-config-file belongs to a member of the replica set '%s' at "
+			 "another "
+			 "address: correct dir. " SEE_MANUAL,
+			 recorded.name);
+		return false;
+	}
+	log_notice("Leaving the replica set '%s' for cluster mode", recorded.name);
+	return true;
+}
+
+/* A member serves all keys, also those that another shard has. */
+static bool
+is_outgrown(const struct cluster *c)
+{
+	return c->config.is_replica_set && c->voter_count > 1;
+}
+
+static void
+describe_outgrown(const struct cluster *c, char text[CLUSTER_NODE_ERROR_MAX])
+{
+	snprintf(text, CLUSTER_NODE_ERROR_MAX,
+		 "the cluster in cluster-config-file has %u shards, and a replica set has one: "
+		 "correct dir, or remove replica-set. " SEE_GROWTH,
+		 c->voter_count);
+}
+
+void
+set_folder_watch_shards(struct cluster_node *node)
+{
+	char text[CLUSTER_NODE_ERROR_MAX];
+	if (node->is_outgrown || !is_outgrown(node->cluster))
+		return;
+	node->is_outgrown = true;
+	describe_outgrown(node->cluster, text);
+	log_warning("Exiting, because %s", text);
+}
+
 /* ---- the start ---- */
 
 static bool
@@ -129,7 +239,7 @@ static bool
 is_of_this_member(const struct config *config, const struct set_note *note,
 		  char error[CLUSTER_NODE_ERROR_MAX])
 {
-	const struct replica_set *set = &config->replica_set, recorded = recorded_set(*note);
+	const struct replica_set *set = &config->replica_set, recorded = set_folder_recorded(note);
 	const struct set_address self = recorded_self(note);
 	char address[SET_ADDRESS_MAX];
 	if (strcmp(recorded.name, set->name) != 0) {
@@ -139,9 +249,7 @@ is_of_this_member(const struct config *config, const struct set_note *note,
 			 recorded.name);
 		return false;
 	}
-	enum owner owner = owner_of(config, note->ip, note->port) == OWNER_SELF
-				   ? OWNER_SELF
-				   : owner_of(config, self.host, self.port);
+	enum owner owner = owner_of_note(config, note);
 	if (owner == OWNER_OTHER && replica_set_lists(set, &self))
 		snprintf(error, CLUSTER_NODE_ERROR_MAX,
 			 "cluster-config-file belongs to the member at %.64s, and this node lacks "
@@ -161,16 +269,14 @@ bool
 set_folder_fits(const struct cluster_node *node, char error[CLUSTER_NODE_ERROR_MAX])
 {
 	const struct cluster *c = node->cluster;
-	/* A member serves all keys, also those that another shard has. */
-	if (c->config.is_replica_set && c->voter_count > 1) {
-		snprintf(error, CLUSTER_NODE_ERROR_MAX,
-			 "the cluster in cluster-config-file has %u shards, and a replica set has "
-			 "one: correct dir, or remove replica-set",
-			 c->voter_count);
+	if (is_outgrown(c)) {
+		describe_outgrown(c, error);
 		return false;
 	}
-	return is_new(c) || c->set_note.line[0] == '\0' ||
-	       is_of_this_member(node->of.config, &c->set_note, error);
+	if (is_new(c) || c->set_note.line[0] == '\0')
+		return true;
+	return c->config.is_replica_set ? is_of_this_member(node->of.config, &c->set_note, error)
+					: may_leave_set(node->of.config, &c->set_note, error);
 }
 
 bool
@@ -180,8 +286,7 @@ set_folder_record(struct cluster_node *node)
 	has_changed |=
 		record_self(node->of.config, &node->cluster->set_note, is_new(node->cluster));
 	const struct set_address self = recorded_self(&node->cluster->set_note);
-	if (replica_set_exists(&node->recorded_set) &&
-	    !address_parse(span_of(self.host), &(struct address){}))
+	if (replica_set_exists(&node->recorded_set) && is_name(&self))
 		memcpy(node->of.listed_name, self.host, sizeof(self.host));
 	return has_changed;
 }
