@@ -320,7 +320,7 @@ pool_watch_turn(struct pool_watch *watch, const struct port *port, uint64_t now_
 	watch->at_us = now_us + POOL_POLL_US;
 	check_pool(port->data_pool, "data",
 		   "They are held by clients that do not read their replies (see omem in CLIENT "
-		   "LIST). Raise rx-mbufs if there are many such clients",
+		   "LIST). If there are many such clients, restart with more rx-mbufs",
 		   &watch->data.most_free, &watch->data.low);
 	check_pool(port->control_pool, "control", "The port is not transmitting its queued frames",
 		   &watch->control.most_free, &watch->control.low);

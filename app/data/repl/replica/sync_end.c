@@ -41,7 +41,8 @@ static const struct {
 	[SYNC_END_BAD_VALUE] = {"bad_value", "the primary sent a malformed value"},
 	[SYNC_END_OTHER_TYPE] = {"other_type", "unsupported value type in the primary's RDB"},
 	[SYNC_END_OTHER_DATABASE] = {"other_database",
-		"the primary has keys in a database that this node lacks: increase databases"},
+		"the primary has keys in a database that this node lacks: restart it with more "
+		"databases (cluster-databases in a cluster)"},
 	[SYNC_END_BAD_LIBRARY] = {"bad_library",
 		"a function library from the primary failed to load"},
 	[SYNC_END_DISK_FULL] = {"disk_full",
@@ -57,7 +58,8 @@ static const struct {
 	[SYNC_END_WRITE_REFUSED] = {"write_refused",
 		"the primary sent a write that this replica refused"},
 	[SYNC_END_SELECT] = {"select", 
-		"the primary writes to a database that this node lacks: increase databases"},
+		"the primary writes to a database that this node lacks: restart it with more "
+		"databases (cluster-databases in a cluster)"},
 	[SYNC_END_NO_MEMORY] = {"no_memory", "out of memory while receiving, loading or applying"},
 	/* clang-format on */
 };
