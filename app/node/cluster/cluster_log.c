@@ -361,6 +361,10 @@ log_wait(const struct cluster *c, enum sync_wait wait)
 	node_names_of_silent(c, " No answer from ", &silent);
 	if (wait == SYNC_WAIT_NONE)
 		log_notice("The shard accepts writes again.");
+	else if (node_is_sole_survivor(c))
+		log_warning("The shard refuses writes: its other members are gone, "
+			    "so " NODE_SURVIVOR_REMEDY ".%.*s",
+			    (int)silent.len, names);
 	else
 		log_warning("The shard refuses writes: %s.%.*s", texts[wait], (int)silent.len,
 			    names);

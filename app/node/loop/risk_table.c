@@ -584,6 +584,8 @@ shard_stopped(const struct risk_input *in, struct text *detail)
 	if (shard_wait(in->cluster) == SYNC_WAIT_NONE)
 		return false;
 	text_add(detail, "waits for: %s", sync_wait_name(shard_wait(in->cluster)));
+	if (node_is_sole_survivor(in->cluster))
+		text_add(detail, "; " NODE_SURVIVOR_REMEDY);
 	node_names_of_silent(in->cluster, SILENT, detail);
 	return true;
 }

@@ -129,6 +129,9 @@ def test_two_lost_folders_stop_the_set_until_a_takeover(survivor):
             wait_until(lambda: lab.state(left).get("sync_refusal") == "no_lease", "the set stops", WAIT_S)
         else:
             await_reason(lab, roles[0], "primary")
+        wait_until(lambda: all(text in fields(ask(lab, left, "INFO", "risks")).get("risk_detail_shard_stopped", "")
+                               for text in ("CLUSTER FAILOVER TAKEOVER", *(f"the former {lab.endpoint(who)}" for who in roles if survivor == "replica"))),
+                   "the survivor names the lost members and the remedy", WAIT_S)
         assert_init_refused(lab, roles[0], "member")
         with pytest.raises(Refusal, match="LOADING|READONLY"):
             ask(lab, left, "SET", "c", 3)
