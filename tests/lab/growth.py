@@ -13,7 +13,7 @@ import contextlib
 import itertools
 import os
 import signal
-from collections.abc import Iterator
+from collections.abc import Iterator, Sequence
 from typing import Any
 
 from lab.background import Background, running
@@ -21,7 +21,7 @@ from lab.expect import check, wait_until
 from lab.manual import code_blocks
 from lab.migration import tag_in
 from lab.network import SLOTS, Who
-from lab.replica_set import MEMBERS, PASSWORD, ReplicaSet
+from lab.replica_set import MEMBERS, PASSWORD
 from lab.resp import Connection, Down, Refusal
 from lab.sentinels import SentinelSet
 from lab.sync_shard import WAIT_S, SyncShard
@@ -38,12 +38,12 @@ def cluster_directives() -> dict[str, str]:
 
 
 class Ledger(Background):
-    """Creates keys of one slot in one database. It follows MOVED, and tries the next member after any other error."""
+    """Creates keys of one slot in one database. It follows MOVED, and tries the next address after any other error."""
 
-    def __init__(self, lab: ReplicaSet, database: int, tag: str) -> None:
+    def __init__(self, addresses: Sequence[tuple[str, int]], database: int, tag: str) -> None:
         super().__init__(f"{tag} in database {database}", pause_s=0.02)
         self.database, self.tag = database, tag
-        self.addresses = itertools.cycle([lab.address(who) for who in MEMBERS])
+        self.addresses = itertools.cycle(addresses)
         self.numbers = itertools.count()
         self.node: Connection | None = None
         self.acknowledged: list[str] = []
@@ -146,9 +146,10 @@ class GrowingSet(SentinelSet):
     # ---- the clients ----
 
     @contextlib.contextmanager
-    def load(self) -> Iterator[None]:
-        """Writes to each of DATABASES, in both HALVES of the slots."""
-        self.ledgers = [Ledger(self, database, tag_in(*half)) for database in DATABASES for half in HALVES]
+    def load(self, addresses: Sequence[tuple[str, int]] = ()) -> Iterator[None]:
+        """Writes to each of DATABASES, in both HALVES of the slots. The clients start from addresses, or from the members."""
+        addresses = addresses or [self.address(who) for who in MEMBERS]
+        self.ledgers = [Ledger(addresses, database, tag_in(*half)) for database in DATABASES for half in HALVES]
         with running(*self.ledgers):
             self.takes_writes()
             yield

@@ -165,7 +165,8 @@ list_missing(const struct config *config, const struct set_note *note, struct te
 	if (config_announced_port(config, tls) != config_announced_port(&as_member, tls))
 		text_add(t, ", cluster-announce-%sport %u", tls ? "tls-" : "",
 			 config_announced_port(&as_member, tls));
-	if (is_name(&self) && config->cluster_announce_hostname[0] == '\0')
+	if (is_name(&self) && config->cluster_announce_hostname[0] == '\0' &&
+	    !service_address_exists(&config->service_address))
 		text_add(t, ", cluster-announce-hostname %s", self.host);
 	if (config_priority(config) != config_priority(&as_member))
 		text_add(t, ", cluster-replica-priority in place of replica-priority");

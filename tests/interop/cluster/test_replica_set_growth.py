@@ -8,10 +8,12 @@ import pytest
 from redis.cluster import ClusterNode, RedisCluster
 from redis.sentinel import Sentinel
 
-from lab import Connection, Down, Refusal, fields, wait_until
+from lab import PORT, Connection, Down, Refusal, fields, wait_until
+from lab.faults import Wires
 from lab.growth import DATABASES, HALVES, GrowingSet, cluster_directives
 from lab.migration import await_state, begin
 from lab.replica_set import MEMBERS, NAME, PASSWORD
+from lab.service_address import SERVICE_IP
 from lab.sync_shard import ALWAYS, WAIT_S
 
 NEW = (4, 5, 6)
@@ -84,6 +86,21 @@ def test_a_set_with_three_databases_becomes_two_shards(crash):
         assert_two_shards(lab)
         assert [lab.ask(who, "CLUSTER", "MYID") for who in MEMBERS] == ids
         assert not any("vars replicaSet" in pathlib.Path(lab.home(who), "nodes.conf").read_text() for who in MEMBERS)
+
+
+@pytest.mark.long
+def test_the_service_address_stays_with_the_first_shard():
+    """The clients know no other address."""
+    with GrowingSet(*ALWAYS, count=6, network=Wires, own_options=lambda who: ("--service-address", SERVICE_IP) * (who in MEMBERS)) as lab, \
+            lab.load([(SERVICE_IP, PORT)]):
+        for _ in MEMBERS:
+            lab.convert(lab.next_member())
+            crash_primary(lab)
+            lab.check_writes()
+        lab.add_shard(*NEW)
+        move_half(lab)
+        assert_two_shards(lab)
+        wait_until(lambda: min(lab.ask(NEW[0], "CLUSTER", "SLOTS"))[2][0].decode() == SERVICE_IP, "the map names the address", WAIT_S)
 
 
 @pytest.mark.long
