@@ -50,7 +50,6 @@ NOT_RUN = {
     "operate/durability.md": {"Recovering keys from a kept file": "test_old_snapshot.py runs them"},
     "operate/security.md": {"Admitting a refused node": "a line of the log, whose command test_bus_members.py runs"},
     "operate/sizing.md": {"Cores": "needs four cores", "Memory": "needs 8 GB", "Finding the cause of a stall": "a reply"},
-    "operate/slot-migration.md": {"Recovering keys from a kept file": "test_old_snapshot.py runs them"},
 }
 
 
