@@ -723,8 +723,8 @@ const struct risk risk_table[] = {
 	 "Free space in its dir, or fix the disk. Then repeat a failed BGSAVE or BGREWRITEAOF."},
 	{"memory_full", RISK_CRITICAL, memory_full, ANY_NODE, 0, "PollisMemoryFull", 60,
 	 "A primary answers writes with -OOM",
-	 "Raise the limit with CONFIG SET maxmemory or with EAL's -m, choose a maxmemory-policy "
-	 "that finds keys to evict, or delete keys."},
+	 "Raise the limit with CONFIG SET maxmemory or a restart with EAL's -m, choose a "
+	 "maxmemory-policy that finds keys to evict, or delete keys."},
 	{"loading", RISK_CRITICAL, loading, ANY_NODE, 0, "PollisLoading", 60,
 	 "A primary is loading its files",
 	 "Wait. INFO persistence shows the progress."},
@@ -852,8 +852,8 @@ const struct risk risk_table[] = {
 	 "Restore that node, or remove it with CLUSTER FORGET if it is gone for good."},
 	{"files_kept", RISK_WARNING, files_kept, ANY_NODE, 0, "PollisFilesKept", 900,
 	 "A node has set a file aside, which may have the last copy of some keys",
-	 "Check that the cluster has those keys, or else recover them as slot-migration.md and "
-	 "durability.md describe. Then move the file out of dir."},
+	 "Count the missing keys with pollis-backup recover --dry-run NODE FILE, and add them as "
+	 "durability.md describes. Then move the file out of dir."},
 	{"nodes_ignored", RISK_WARNING, nodes_ignored, CLUSTER, 0, "PollisNodesIgnored", 300,
 	 "A node ignores members beyond cluster-nodes-max",
 	 "Restart it with a greater value, or remove nodes with CLUSTER FORGET."},
@@ -864,7 +864,7 @@ const struct risk risk_table[] = {
 	 "is a stranger, stop it, or block its address."},
 	{"many_clients", RISK_WARNING, many_clients, ANY_NODE, 0, "PollisManyClients", 300,
 	 "A node is close to maxclients",
-	 "Close unused connections with CLIENT KILL, or raise maxclients."},
+	 "Close unused connections with CLIENT KILL, or restart it with a greater maxclients."},
 	{"memory_low", RISK_WARNING, memory_low, ANY_NODE, 0, "PollisMemoryLow", 600,
 	 "The memory is nearly full",
 	 "Give the node more memory, let it evict keys, or in a cluster, add a shard."},

@@ -52,8 +52,9 @@ groups:
         labels: {severity: critical, risk: memory_full}
         annotations:
           summary: >-
-            A primary answers writes with -OOM. Raise the limit with CONFIG SET maxmemory or with
-            EAL's -m, choose a maxmemory-policy that finds keys to evict, or delete keys.
+            A primary answers writes with -OOM. Raise the limit with CONFIG SET maxmemory or a
+            restart with EAL's -m, choose a maxmemory-policy that finds keys to evict, or delete
+            keys.
 
       - alert: PollisLoading
         expr: redis_cluster_risk_loading{job="pollis"} == 1
@@ -363,9 +364,9 @@ groups:
         labels: {severity: warning, risk: files_kept}
         annotations:
           summary: >-
-            A node has set a file aside, which may have the last copy of some keys. Check that the
-            cluster has those keys, or else recover them as slot-migration.md and durability.md
-            describe. Then move the file out of dir.
+            A node has set a file aside, which may have the last copy of some keys. Count the
+            missing keys with pollis-backup recover --dry-run NODE FILE, and add them as
+            durability.md describes. Then move the file out of dir.
 
       - alert: PollisNodesIgnored
         expr: redis_cluster_risk_nodes_ignored{job="pollis"} == 1
@@ -392,8 +393,8 @@ groups:
         labels: {severity: warning, risk: many_clients}
         annotations:
           summary: >-
-            A node is close to maxclients. Close unused connections with CLIENT KILL, or raise
-            maxclients.
+            A node is close to maxclients. Close unused connections with CLIENT KILL, or restart it
+            with a greater maxclients.
 
       - alert: PollisMemoryLow
         expr: redis_cluster_risk_memory_low{job="pollis"} == 1
