@@ -16,7 +16,7 @@ import urllib.request
 import pytest
 import redis
 
-from lab import BUILD, release, require, run_script, stock, wait_until
+from lab import BUILD, release, require, run_script, wait_until
 from lab.machines import Machines
 from lab.manual import MANUAL, check_shown, code_blocks
 from lab.tls import Certificates
@@ -367,8 +367,8 @@ def test_restoring_a_backup_after_a_rebalance():
     (save,) = blocks("operate/backup.md", "Taking a backup")
     (restore,) = blocks("operate/backup.md", "Restoring")
     (restore_plain,) = blocks("operate/backup.md", "Plain RDB files")
-    add, rebalance = blocks("operate/slot-migration.md", "Adding a shard")
-    empty, remove = blocks("operate/slot-migration.md", "Removing a shard")
+    (add,) = blocks("operate/slot-migration.md", "Adding a shard")
+    (remove,) = blocks("operate/slot-migration.md", "Removing a shard")
     values = {f"key{n}": str(n) for n in range(300)}
 
     def cluster():
@@ -377,13 +377,10 @@ def test_restoring_a_backup_after_a_rebalance():
     with Machines(4) as (*machines, new):
         first_cluster(machines)
         cluster().mset_nonatomic(values)
-        new.run(f"{LOGIN}; ln -s {stock.find('valkey-9.1').cli} /usr/local/bin")
+        new.run(LOGIN)
         new.run(save)
         start_cluster_node(new)
-        new.run(add)
-        wait_until(lambda: all(client(machine).cluster("NODES").get(f"{new.address}:6379", {}).get("flags") == "master" for machine in machines)
-                   and client(new).cluster("INFO")["cluster_state"] == "ok", "all know the new node", 40)
-        new.run(rebalance)
+        new.run(add.replace(" 192.0.2.15", ""))  # the other shards have no replica either
         wait_until(lambda: all(new.run(f"redis-cli --cluster check {machine.address}:6379").count("| 4096 slots") == 4 for machine in machines),
                    "the slots are even", tolerate=(AssertionError,))
         assert new.run("redis-cli CLUSTER GETSLOTMIGRATIONS").count("success") >= 3
@@ -391,9 +388,7 @@ def test_restoring_a_backup_after_a_rebalance():
         assert "keys from 3 files into 4 shards" in new.run(restore)
         assert cluster().mget_nonatomic([*values, "later"]) == [*values.values(), None]
         assert f"Restored {client(machines[0]).dbsize()} keys from 1 file" in new.run(restore_plain)
-        new.run(empty)
-        wait_until(lambda: all(client(machine).cluster("INFO")["cluster_size"] == "3" for machine in machines), "the shard is empty")
-        new.run(remove)
+        new.run(remove.replace(" 192.0.2.15", ""))
         wait_until(lambda: all(len(client(machine).cluster("NODES")) == 3 for machine in machines), "the node is forgotten")
         assert cluster().mget_nonatomic([*values]) == [*values.values()]
 
@@ -508,14 +503,14 @@ def test_going_back():
 
 
 def test_changing_the_password():
-    steps = add, switch, remove = blocks("operate/security.md", "Changing the password")
+    steps = add, remove = blocks("operate/security.md", "Changing the password")
     new = "another long password"
     with Machines(2) as machines:
         standalone_shard(machines)
         primary, replica = machines
-        primary.run(f"NODES='{primary.address} {replica.address}' NEW='{new}'")
         for step in steps:
-            primary.run(step)
+            primary.run(f"echo '{new}' | " + step.replace(primary.address, f"{primary.address},{replica.address}"))
+            primary.run(f"REDISCLI_AUTH='{new}'")
             for machine in machines:  # each step outlives a restart, and the replica can log in
                 machine.run("systemctl restart pollis")
             primary.run(f"until redis-cli -h {replica.address} INFO replication | grep -q master_link_status:up; do sleep 1; done")
@@ -669,8 +664,7 @@ def test_turning_the_append_only_file_on():
 
 
 def test_replacing_a_host():
-    (add,) = blocks("operate/failover.md", "Adding a replica")
-    note, forget, _ = blocks("operate/failover.md", "Replacing a host")
+    (replace,) = blocks("operate/failover.md", "Replacing a host")
     with Machines(5) as (*machines, new):
         first_cluster(machines)
         lost, *others, successor = machines
@@ -679,7 +673,7 @@ def test_replacing_a_host():
         lost.run("systemctl stop pollis")
         wait_until(lambda: role(successor) == "master", "the replica has taken over", 40)
         start_cluster_node(new)
-        new.run(note + add + forget)
+        new.run(replace)
         await_keys([new])
         members = {f"{machine.address}:6379" for machine in (*others, successor, new)}
         wait_until(lambda: all(set(client(machine).cluster("NODES")) == members for machine in (*others, successor, new)),
@@ -688,7 +682,7 @@ def test_replacing_a_host():
 
 def test_replacing_a_host_of_a_replica_set():
     directives, start, create = blocks("start/one-shard.md", "Setting up three machines")
-    *_, change_list = blocks("operate/failover.md", "Replacing a host")
+    (replace,) = blocks("operate/failover.md", "Replacing a host")
     with Machines(4) as (*machines, new):
         lost, *others = machines
         for machine in machines:
@@ -698,13 +692,10 @@ def test_replacing_a_host_of_a_replica_set():
         lost.run(create)
         fill(lost)
         lost.run("systemctl stop pollis")
-        primary, = wait_until(lambda: [machine for machine in others if role(machine) == "master"], "a failover", 40)
-        new.append(CONFIG, directives.replace(lost.address, new.address))
+        wait_until(lambda: [machine for machine in others if role(machine) == "master"], "a failover", 40)
+        new.append(CONFIG, directives)
         new.run(start)
-        for machine in others:
-            machine.run(change_list)
-        lost_id, = re.findall(r"\(ID (\w+)\)", primary.run(f"pollis-status {primary.address} || true"))
-        primary.run(f"redis-cli -e CLUSTER FORGET {lost_id}")
+        new.run(replace.replace("192.0.2.15", new.address))
         wait_until(lambda: "OK: 1 shard, 3 nodes" in new.run(f"pollis-status {new.address} || true"), "the set is complete", 40)
         await_keys([*others, new])
 
@@ -731,6 +722,18 @@ def test_moving_slots():
         assert "cpu-usec" in machines[0].run(re.sub("^(?=.)", "redis-cli ", statistics, flags=re.M))
         machines[0].run(migrate)
         wait_until(lambda: re.search("myself.* 0-99 ", machines[1].run("redis-cli CLUSTER NODES")), "the slots have moved")
+
+
+def test_changing_all_nodes():
+    (define,) = blocks("operate/security.md", "Changing users on all nodes")
+    (change,) = blocks("operate/upgrading.md", "Changing a directive")
+    with Machines(3) as machines:
+        first_cluster(machines)
+        machines[0].run(f"echo shop-password | {define}{change}")
+        for machine in machines:
+            machine.run("systemctl restart pollis")
+            assert redis.Redis(machine.address, username="shop", password="shop-password").ping()
+            assert client(machine).config_get("maxmemory-policy") == {"maxmemory-policy": "allkeys-lru"}
 
 
 def test_the_directives_of_the_examples_are_valid():
