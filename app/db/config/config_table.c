@@ -80,6 +80,7 @@ const struct directive config_table[] = {
 	DIRECTIVE("unixsocket", FLAGS(FIXED), TEXT(""), READ(unixsocket)),
 	DIRECTIVE("unixsocketgroup", FLAGS(FIXED), TEXT(""), READ(unixsocketgroup)),
 	DIRECTIVE("unixsocketperm", FLAGS(FIXED), OCTAL(0777, "0"), READ(unixsocketperm)),
+	DIRECTIVE("probe-password", FLAGS(FIXED | PASSWORD), TEXT(""), READ(probe_password)),
 	DIRECTIVE("mptcp", FLAGS(FIXED), YES_NO("no"), WARN_UNLESS("no", NO_MPTCP)),
 	DIRECTIVE("repl-mptcp", FLAGS(FIXED), YES_NO("no"), WARN_UNLESS("no", NO_MPTCP)),
 	DIRECTIVE("rdma-port", NUMBER(0, 65535, "0"),

@@ -182,6 +182,7 @@ struct config { /* directives that no code reads are only kept as texts, in entr
 	uint16_t replicaof_port;              /* 0: we have none */
 	struct config_secret masterauth;
 	char masteruser[CONFIG_TEXT_MAX];
+	char probe_password[CONFIG_TEXT_MAX]; /* empty: there is no user pollis-probe */
 	uint64_t repl_backlog_size;
 	uint32_t repl_ping_replica_period_s, repl_timeout_s;
 	uint64_t repl_backlog_ttl_s; /* 0: the backlog is kept for ever */

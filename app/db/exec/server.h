@@ -152,6 +152,7 @@ struct server_group {
 	struct acl_users users;                  /* users.h */
 	struct node_logins logins;               /* those users, for the control lcore */
 	struct acl_user *importing_node;         /* who has given Redis 8's secret; not in users */
+	struct acl_user *probe;                  /* who has given probe-password; nor is this */
 	_Atomic uint64_t acl_entries;            /* the id of the next entry of ACL LOG */
 	struct budget budget;                    /* the memory that the servers use */
 	_Atomic uint64_t log_entries[LOG_KINDS]; /* the id of the next entry of COMMANDLOG */

@@ -1,5 +1,6 @@
 """The image's entry script and probes. The plugins' variables and annotation are mocked, in the
 formats that the SR-IOV device plugin and the Network Plumbing Working Group document."""
+import contextlib
 import json
 import os
 import pathlib
@@ -177,3 +178,34 @@ def test_the_entry_script_needs_neither_root_nor_a_capability():
         check(run("redis-cli", "SET", "key", "value").stdout == "OK\n", "it serves")
         os.kill(child_of(container.pid), signal.SIGTERM)
         check(container.wait(30) == 0 and os.path.exists(f"{COPY}/var/lib/pollis/dump.rdb"), "it saves")
+
+
+@pytest.mark.long
+@pytest.mark.timeout(900)
+def test_six_containers_stay_ready_while_the_password_changes():
+    """Each has its own volumes and port, and cannot write its configuration."""
+    def inside(port, *command):
+        mounts = "".join(f"mount --bind {COPY}/pods/{port}/{name} {COPY}/{place} && " for name, place in volumes.items())
+        return ["unshare", "--mount", "sh", "-c", mounts + 'exec "$@"', "sh", "chroot", COPY, "env", "-i", "PATH=/usr/bin", "POLLIS_PASSWORD=old",
+                "setpriv", "--reuid=65534", "--regid=0", "--clear-groups", "--pdeathsig=keep", *command]
+
+    def verdicts():
+        return [subprocess.run(inside(port, f"{INSTALLED}/probe", "ready"), capture_output=True, text=True, timeout=30, check=False).stdout
+                for port in ports]
+
+    ports, volumes = range(7001, 7007), {"run": "run/pollis", "data": "var/lib/pollis"}
+    make_image()
+    run("install", "-d", "-m", "770", f"{COPY}/run/pollis", *(f"{COPY}/pods/{port}/{name}" for port in ports for name in volumes))
+    with Processes() as processes, contextlib.ExitStack() as stack:
+        for port in ports:
+            processes.serve(f"pod{port}", [*CONTAINER[:CONTAINER.index("chroot")], *inside(
+                port, CONTAINER[-1], "--port", str(port), "--cluster-enabled", "yes", "--repl-diskless-sync-delay", "0")])
+        run("redis-cli", "-a", "old", "--cluster", "create", "--cluster-yes", "--cluster-replicas", "1", *(f"127.0.0.1:{port}" for port in ports))
+        admins = [stack.enter_context(Connection(("127.0.0.1", port), 60)) for port in ports]
+        for admin in admins:
+            admin.call("AUTH", "old")
+        wait_until(lambda: sum(b"master_link_status:up" in admin.call("INFO") for admin in admins) == 3, "the replicas are in sync", 120)
+        for step in ("PING", "ACL SETUSER default >new", "CONFIG SET masterauth new", "CONFIG SET requirepass new", "ACL SETUSER default off"):
+            for admin in admins:
+                admin.call(*step.split())
+            assert verdicts() == ["PONG\n"] * 6, step

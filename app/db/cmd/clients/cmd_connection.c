@@ -54,6 +54,9 @@ authenticate(struct server *server, struct call *call, struct span name, struct 
 	if (span_equal(name, SPAN(USER_INTERNAL)) &&
 	    users_authenticate_node(server, call->session, password))
 		return true;
+	if (span_equal(name, SPAN(USER_PROBE)) &&
+	    users_authenticate_probe(server, call->session, password))
+		return true;
 	/* The password is hashed for an unknown user too, so that timing does not tell. */
 	const struct acl_user *user = users_find(server, name);
 	if (acl_user_accepts(user != NULL ? user : &acl_nobody, password)) {

@@ -40,20 +40,37 @@ note_default_user(struct server *server)
 		config_secret_set(&server->config.requirepass, SPAN(""));
 }
 
+/* Creates a user outside the table, which no command can change. Even if that fails, the caller
+ * frees *user. */
 static bool
-create_importing_node(struct server *server)
+create_built_in(struct server *server, const char *name, const char *const *words,
+		struct acl_user **user)
 {
 	const struct acl_context context = users_context(server);
 	struct acl_rules rules;
-	struct acl_user *user = acl_user_create(context.allocator, SPAN(USER_INTERNAL));
-	server->group->importing_node = user;
-	if (user == NULL)
+	*user = acl_user_create(context.allocator, span_of(name));
+	if (*user == NULL)
 		return false;
-	acl_rules_begin(&rules, &context, user);
-	acl_rules_add(&rules, SPAN("+cluster|syncslots"));
+	acl_rules_begin(&rules, &context, *user);
+	for (; *words != NULL; words++)
+		acl_rules_add(&rules, span_of(*words));
 	bool created = acl_rules_end(&rules) != ACL_NO_MEMORY;
 	acl_rules_free(&rules);
 	return created;
+}
+
+static bool
+create_built_ins(struct server *server)
+{
+	static const char *const imports[] = {"+cluster|syncslots", NULL};
+	static const char *const probes[] = {"on", "+ping", "+info", NULL};
+	struct server_group *group = server->group;
+	struct span password = span_of(server->config.probe_password);
+	if (!create_built_in(server, USER_INTERNAL, imports, &group->importing_node))
+		return false;
+	return password.len == 0 ||
+	       (create_built_in(server, USER_PROBE, probes, &group->probe) &&
+		acl_user_require(group->users.allocator, group->probe, password));
 }
 
 bool
@@ -65,7 +82,7 @@ users_open(struct server *server)
 		node_logins_init(&server->group->logins, users, &server->commands.catalog);
 		if (!acl_setup_users(users, &server->config, &server->commands.catalog,
 				     (struct acl_reporter){0}) ||
-		    !create_importing_node(server))
+		    !create_built_ins(server))
 			return false;
 	}
 	config_secret_set(&server->config.users_text, SPAN(""));
@@ -77,7 +94,8 @@ void
 users_close(struct server *server)
 {
 	acl_user_free(server->group->users.allocator, server->group->importing_node);
-	server->group->importing_node = NULL;
+	acl_user_free(server->group->users.allocator, server->group->probe);
+	server->group->importing_node = server->group->probe = NULL;
 	acl_users_free(&server->group->users);
 }
 
@@ -168,6 +186,16 @@ users_authenticate_node(struct server *server, struct session *session, struct s
 	ASSERT(session->flags & SESSION_RESTRICTED);
 	if (rights == SECRET_RIGHTS_ALL)
 		set_user(server, session, NULL);
+	return true;
+}
+
+bool
+users_authenticate_probe(struct server *server, struct session *session, struct span password)
+{
+	const struct acl_user *probe = server->group->probe;
+	if (probe == NULL || !session_is_local(session) || !acl_user_accepts(probe, password))
+		return false;
+	users_authenticate(server, session, probe);
 	return true;
 }
 

@@ -13,6 +13,7 @@
 #include "app/db/exec/server.h"
 
 #define USER_INTERNAL "internal connection" /* its password is the secret of Redis 8 */
+#define USER_PROBE    "pollis-probe"        /* its password is probe-password */
 
 #define ERROR_ACL_SAVE                                                                             \
 	"ERR There was an error trying to save the ACLs. Please check the server logs for more "   \
@@ -32,7 +33,7 @@ struct acl_context users_context(const struct server *server);
 /* Returns a copy of the default user with this value of requirepass; NULL without memory. */
 struct acl_user *users_default_with(const struct server *server, struct span password);
 
-/* In the next four, server is the one that has opened the session. */
+/* In the next five, server is the one that has opened the session. */
 
 /* Makes the default user that of a new or reset session, and authenticates the session if that user
  * needs no password. */
@@ -44,7 +45,9 @@ void users_authenticate(struct server *server, struct session *session,
 /* Authenticates a session by the secret that Redis 8 nodes gossip, with the rights that
  * cluster-secret-rights names. Returns false if it names none, or if the secret is another. */
 bool users_authenticate_node(struct server *server, struct session *session, struct span secret);
-/* Returns whether the session has given that secret, and may only take slots from this node. */
+/* Authenticates a session of the Unix socket for PING and INFO, if it gives probe-password. */
+bool users_authenticate_probe(struct server *server, struct session *session, struct span password);
+/* Returns whether the session has given Redis 8's secret, and may only take our slots. */
 bool users_is_importing_node(const struct server *server, const struct session *session);
 
 /*

@@ -29,13 +29,9 @@ auth_word_is_private(const struct call *, uint32_t i)
 bool
 config_word_is_private(const struct call *call, uint32_t i)
 {
-	static const char *const names[] = {"requirepass",
-					    "masterauth",
-					    "masteruser",
-					    "primaryauth",
-					    "primaryuser",
-					    "tls-key-file-pass",
-					    "tls-client-key-file-pass"};
+	static const char *const names[] = {
+		"requirepass", "masterauth",     "masteruser",        "primaryauth",
+		"primaryuser", "probe-password", "tls-key-file-pass", "tls-client-key-file-pass"};
 	if (i < 3 || i % 2 == 0 || !span_is(call->argv[1], "set"))
 		return false;
 	for (size_t k = 0; k < countof(names); k++)
