@@ -547,6 +547,13 @@ conn_figures(const struct conn *conn, struct conn_figures *out)
 }
 
 uint64_t
+conn_payload_sent(const struct conn *conn)
+{
+	uint64_t front = (uint64_t)conn->tx_front_wraps << 32 | conn->tx_front;
+	return front + conn->tx_bytes - conn_unsent(conn);
+}
+
+uint64_t
 conn_queue_memory(const struct conn *conn)
 {
 	uint64_t size = 0;
@@ -562,8 +569,7 @@ ALWAYS_INLINE void
 conn_release_acked(struct conn *conn, uint32_t acked)
 {
 	ASSERT(acked <= conn->tx_bytes);
-	conn->tx_bytes -= acked;
-	conn->tx_front += acked;
+	conn_advance_front(conn, acked);
 	while (conn->tx_first != NULL) {
 		struct rte_mbuf *m = conn->tx_first;
 		struct chunk *c = chunk_of(m);

@@ -64,7 +64,8 @@ struct conn {
 	struct tcp tcp;
 	struct ether_address next_hop; /* all zero: not known yet */
 	uint32_t neighbour_generation;
-	uint64_t mac_until_us; /* the resolved MAC is used without asking the cache until then */
+	uint32_t tx_front_wraps; /* the upper half of tx_front */
+	uint64_t mac_until_us;   /* the resolved MAC is used without asking the cache until then */
 };
 
 static_assert(sizeof(struct conn) == 448, "an idle connection, in whole lines");
@@ -91,6 +92,15 @@ conn_sendable(const struct conn *conn)
 {
 	return __builtin_expect(conn->flags & CONN_CORKED, 0) ? conn->tx_cork - conn->tx_front
 							      : conn->tx_bytes;
+}
+
+/* Removes bytes that have been delivered from the count of the send queue. */
+static inline void
+conn_advance_front(struct conn *conn, uint32_t bytes)
+{
+	conn->tx_bytes -= bytes;
+	if (__builtin_expect(__builtin_add_overflow(conn->tx_front, bytes, &conn->tx_front), 0))
+		conn->tx_front_wraps++;
 }
 
 /* conn_unsent() for a connection that is not CONN_UPPER. */

@@ -380,8 +380,7 @@ release_sent(struct layer *layer, uint32_t len)
 	/* The bytes of freed chunks come first. */
 	uint32_t freed = RTE_MIN(len, layer->freed);
 	layer->freed -= freed;
-	upper->tx_bytes -= freed;
-	upper->tx_front += freed;
+	conn_advance_front(upper, freed);
 	if (layer->freed == 0)
 		conn_release_acked(upper, len - freed);
 	layer_raise(layer, CONN_WRITABLE);

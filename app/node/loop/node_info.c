@@ -319,6 +319,9 @@ node_transport(const struct session *session, char *at, size_t size)
 	struct text l = {.at = at, .size = size};
 	struct conn_figures f;
 	char figures[CONN_FIGURES_TEXT_MAX];
+	text_add(&l, " tot-net-out=%lu", conn_payload_sent(client->conn));
+	if (session_is_local(session))
+		return l.len;
 	conn_figures(client->conn, &f);
 	text_add(&l, " %s", conn_figures_text(&f, ' ', figures));
 	return l.len;

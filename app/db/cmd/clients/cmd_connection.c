@@ -309,7 +309,7 @@ static size_t
 client_line(const struct server *server, const struct session *s, char *at, size_t size)
 {
 	size_t len = session_text(server, s, at, size - 1);
-	if ((s->flags & SESSION_PRIMARY) == 0 && !session_is_local(s))
+	if ((s->flags & SESSION_PRIMARY) == 0)
 		len += server->hooks.serve.transport(s, at + len, size - 1 - len);
 	at[len] = '\n';
 	return len + 1;
