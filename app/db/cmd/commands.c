@@ -16,8 +16,8 @@
 /* clang-format off */
 #define EACH_LIST(X) \
 	X(acl) X(bitmap) X(cluster) X(clusterscan) X(command) X(connection) X(database) X(debug) \
-	X(eval) X(function) X(generic) X(geo) X(hash) X(hash_times) X(hll) X(increx) X(info) \
-	X(key) X(latency) X(lcs) X(list) X(memory) X(migrate) X(monitor) X(pubsub) \
+	X(eval) X(function) X(generic) X(geo) X(hash) X(hash_times) X(hll) X(hotkeys) X(increx) \
+	X(info) X(key) X(latency) X(lcs) X(list) X(memory) X(migrate) X(monitor) X(pubsub) \
 	X(replication) X(server) X(set) X(slowlog) X(sort) X(stream_claim) X(stream) \
 	X(stream_delete) X(stream_group) X(stream_idmp) X(stream_info) X(stream_nack) \
 	X(stream_read) X(string) X(transaction) X(walk) X(zset_combine) X(zset)

@@ -9,6 +9,7 @@
 #include "app/db/exec/own_times.h"
 #include "app/db/exec/pubsub/held_messages.h"
 #include "app/db/exec/server_internal.h"
+#include "app/db/exec/stats/hot_keys.h"
 #include "app/db/exec/stats/monitor.h"
 #include "app/db/exec/stats/slot_stats.h"
 #include "proto/base/compiler.h"
@@ -164,6 +165,8 @@ observe_before(struct server *server, const struct call *call, struct resp_write
 		monitor_send(server, call);
 	if (server->observers & OBSERVER_SLOTS)
 		slot_stats_begin(server, call, w);
+	if (server->observers & OBSERVER_HOT_KEYS)
+		hot_keys_begin(server, call, w);
 }
 
 static NOINLINE void
@@ -171,6 +174,8 @@ observe_after(struct server *server, const struct call *call, struct resp_writer
 {
 	if (server->observers & OBSERVER_SLOTS)
 		slot_stats_end(server, call, w);
+	if (server->observers & OBSERVER_HOT_KEYS)
+		hot_keys_end(server, call, w);
 	if ((server->observers & OBSERVER_MONITOR) && !runs_script(call))
 		monitor_send(server, call);
 }

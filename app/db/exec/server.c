@@ -9,6 +9,7 @@
 #include "app/db/exec/memory.h"
 #include "app/db/exec/own_times.h"
 #include "app/db/exec/server_internal.h"
+#include "app/db/exec/stats/hot_keys.h"
 #include "app/db/exec/stats/slot_stats.h"
 #include "app/db/store/slot_table.h"
 #include "proto/base/compiler.h"
@@ -161,6 +162,7 @@ server_destroy(struct server *server)
 	config_free(&server->config);
 	feed_free(server);
 	slot_stats_free(server);
+	hot_keys_free(server);
 	slowlog_free(server);
 	acl_log_clear(server);
 	a->release(a, server->stats.commands,

@@ -28,7 +28,7 @@
 #include "app/db/store/keyspace.h"
 
 /* These want to see each call. */
-enum observer { OBSERVER_MONITOR = 1, OBSERVER_SLOTS = 2 };
+enum observer { OBSERVER_MONITOR = 1, OBSERVER_SLOTS = 2, OBSERVER_HOT_KEYS = 4 };
 
 struct server_identity {
 	const char *version;

@@ -1,14 +1,13 @@
 /* app/db/cmd/admin/cmd_memory.c - MEMORY: how much a key takes, and how much the node takes. */
 #include <stdio.h>
 
+#include "app/db/cmd/admin/memory_doctor.h"
 #include "app/db/cmd/admin/memory_report.h"
 #include "app/db/cmd/command.h"
 #include "app/db/exec/table/command_list.h"
+#include "app/db/exec/text.h"
 
-#define SMALL_INSTANCE     ((uint64_t)5 << 20) /* below it DOCTOR says nothing, as Redis */
-#define HIGH_FRAGMENTATION 1.4
-#define PEAK_FACTOR        1.5
-#define SAMPLES_DEFAULT    5
+#define SAMPLES_DEFAULT 5
 
 static bool
 take_samples(struct call *call, int64_t *samples, struct resp_writer *w)
@@ -124,30 +123,10 @@ memory_stats(struct server *server, struct call *, struct resp_writer *w)
 static void
 memory_doctor(struct server *server, struct call *, struct resp_writer *w)
 {
-	char text[512] = "";
-	size_t len = 0;
-	struct memory_report r;
-	uint64_t max = server->config.maxmemory;
-	memory_report(server->group, &r);
-	if (r.used < SMALL_INSTANCE)
-		len = (size_t)snprintf(text, sizeof(text),
-				       "The dataset is too small for a memory analysis.\n");
-	else if (memory_ratio(r.peak, r.used) > PEAK_FACTOR)
-		len = (size_t)snprintf(text, sizeof(text),
-				       "Peak memory was %.2f times the current usage. The node "
-				       "returns free pages, but keeps hugepages.\n",
-				       memory_ratio(r.peak, r.used));
-	if (r.used >= SMALL_INSTANCE && memory_ratio(r.active, r.used) > HIGH_FRAGMENTATION)
-		len += (size_t)snprintf(
-			text + len, sizeof(text) - len,
-			"Fragmentation: %.2f bytes are allocated for each byte in use.\n",
-			memory_ratio(r.active, r.used));
-	if (max > 0 && r.used - r.not_evicted > max)
-		len += (size_t)snprintf(text + len, sizeof(text) - len,
-					"Memory usage exceeds maxmemory.\n");
-	if (len == 0)
-		snprintf(text, sizeof(text), "No memory problems were found.\n");
-	resp_verbatim(w, "txt", span_of(text));
+	char bytes[MEMORY_DOCTOR_TEXT_MAX];
+	struct text t = {.at = bytes, .size = sizeof(bytes)};
+	memory_doctor_write(server, &t);
+	resp_verbatim(w, "txt", (struct span){(const uint8_t *)bytes, t.len});
 }
 
 static void

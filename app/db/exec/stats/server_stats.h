@@ -1,5 +1,5 @@
 /* app/db/exec/stats/server_stats.h - the statistics and logs that one server keeps for INFO,
- * SLOWLOG, LATENCY, ACL LOG and CLUSTER SLOT-STATS. */
+ * SLOWLOG, LATENCY, ACL LOG, HOTKEYS and CLUSTER SLOT-STATS. */
 #pragma once
 #include <stdint.h>
 
@@ -18,6 +18,7 @@ struct server_stats {
 	uint64_t over_since_us;        /* when maxmemory was exceeded; 0: it is not */
 	double stale_share;            /* share of the sampled keys that had expired */
 	struct slot_stats *slots;      /* slot_stats.h; NULL: none */
+	struct hot_keys *hot_keys;     /* hot_keys.h; NULL: none */
 	struct slowlog logs[LOG_KINDS];
 	struct acl_log acl_log;
 	struct latency latency;

@@ -11,7 +11,6 @@
 #include "app/db/exec/clients/transaction.h"
 #include "app/db/exec/server_internal.h"
 #include "app/db/store/slot_table.h"
-#include "proto/base/number.h"
 
 #define MULTI_SIZE  (sizeof("*1\r\n$5\r\nMULTI\r\n") - 1)
 #define QUEUED_SIZE (sizeof("+QUEUED\r\n") - 1)
@@ -63,23 +62,6 @@ count_reference(struct resp_writer *w, struct span bytes, void (*release)(void *
 	return queued;
 }
 
-/* Returns the size of a line such as "$12\r\n". */
-static size_t
-header_size(uint64_t number)
-{
-	char digits[NUMBER_SIZE_MAX];
-	return number_format_unsigned(number, digits) + 3;
-}
-
-static uint64_t
-request_size(const struct call *call)
-{
-	uint64_t size = header_size(call->argc);
-	for (uint32_t i = 0; i < call->argc; i++)
-		size += header_size(call->argv[i].len) + call->argv[i].len + 2;
-	return size;
-}
-
 static uint64_t
 feed_position(const struct server *server)
 {
@@ -91,11 +73,11 @@ static void
 count_request(struct slot_stats *s, const struct call *call)
 {
 	const struct transaction *t = call_transaction(call);
-	s->added.bytes_in = request_size(call) + (t != NULL ? MULTI_SIZE : 0);
+	s->added.bytes_in = timing_request_size(call) + (t != NULL ? MULTI_SIZE : 0);
 	for (const struct queued_call *q = t != NULL ? t->first : NULL; q != NULL; q = q->next) {
 		if (q->call.key.at == NULL)
 			continue;
-		s->added.bytes_in += request_size(&q->call);
+		s->added.bytes_in += timing_request_size(&q->call);
 		s->added.bytes_out += QUEUED_SIZE;
 	}
 }

@@ -109,15 +109,22 @@ header_size(uint64_t number)
 	return 1 + number_format_unsigned(number, digits) + 2;
 }
 
+uint64_t
+timing_request_size(const struct call *call)
+{
+	uint64_t size = header_size(call->argc);
+	for (uint32_t i = 0; i < call->argc; i++)
+		size += header_size(call->argv[i].len) + call->argv[i].len + 2;
+	return size;
+}
+
 /* A script's commands have no request. */
 static NOINLINE void
 log_sizes(struct server *server, const struct call *call, uint64_t reply)
 {
-	uint64_t request = header_size(call->argc);
 	if (call->command->flags & COMMAND_SKIP_SLOWLOG)
 		return;
-	for (uint32_t i = 0; i < call->argc; i++)
-		request += header_size(call->argv[i].len) + call->argv[i].len + 2;
+	uint64_t request = timing_request_size(call);
 	if (request >= (uint64_t)server->config.large_request_bytes &&
 	    !(call->session->flags & SESSION_SCRIPT))
 		slowlog_note(server, LOG_LARGE_REQUEST, call, request);

@@ -51,6 +51,8 @@ void timing_end(struct server *server, const struct call *call, const struct res
 		struct timing_start start);
 /* Lets the time from now on count for a grouped call, and not for those before it. */
 void timing_begin_early(struct server *server, const struct call *call);
+/* Returns the bytes of a call's request as a RESP array. */
+uint64_t timing_request_size(const struct call *call);
 /* A GET has replied with a blob of len bytes (rule "Sizes for COMMANDLOG"). */
 void timing_note_blob(struct server *server, const struct call *call, uint64_t len);
 /* Records that count calls like this one took so many ticks in all, in the statistics, SLOWLOG and

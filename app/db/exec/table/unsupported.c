@@ -14,7 +14,6 @@ static const struct unsupported_feature features[] = {
 	 "vadd vcard vdim vemb vgetattr vinfo vismember vlinks vrandmember vrange vrem vsetattr "
 	 "vsim"},
 	{"modules", 1, "bf. cf. cms. ft. json. tdigest. topk. ts."},
-	{"the tracking of hot keys", 0, "hotkeys"},
 	{"TTLs of set members", 1,
 	 "saddex sexpire sexpireat sexpiretime spersist spexpire spexpireat spexpiretime spttl "
 	 "sttl"},

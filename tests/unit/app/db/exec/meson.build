@@ -1,7 +1,7 @@
 # A server is tested with the real commands, through the fixtures of ../cmd.
 foreach name : [
   'blocked_client', 'counted_memory',
-  'databases', 'expiry', 'feed', 'feed_group', 'group', 'latency', 'locks', 'memory',
+  'databases', 'expiry', 'feed', 'feed_group', 'group', 'hot_keys', 'latency', 'locks', 'memory',
   'notify', 'own_times', 'pause', 'pubsub', 'redirect', 'refuse', 'replay_reader', 'server', 'session_wait',
   'stops', 'text', 'timing', 'transaction', 'turn']
   test('unit/' + name,
