@@ -70,6 +70,7 @@ cluster_node_info(const struct cluster_node *node, struct text *t)
 	const struct cluster_node_counters *c = &node->counters;
 	const struct bus_counters *b = bus_counters(node->bus);
 	timeline_info(&node->timeline, t);
+	timeline_kept_info(&node->timeline, t);
 	const struct info_field control[] = {
 		INFO_NUMBER("cluster_steps", counter_read(&c->steps)),
 		INFO_NUMBER("cluster_longest_step_us", counter_read(&c->longest_step_us)),

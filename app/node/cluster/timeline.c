@@ -1,6 +1,7 @@
 /* app/node/cluster/timeline.c - each step ends where the next begins, so their sum is the total. */
 #include "app/node/cluster/timeline.h"
 
+#include <stdcountof.h>
 #include <string.h>
 
 #include "app/db/exec/info_fields.h"
@@ -145,6 +146,20 @@ timeline_on_role_taken(struct timeline *t, uint64_t taken_us)
 	return true;
 }
 
+void
+timeline_keep(struct timeline *t, uint64_t unix_s)
+{
+	uint64_t count = atomic_load(&t->kept_count), total_us = 0;
+	struct promotion *p = &t->kept[count % countof(t->kept)];
+	for (unsigned i = 0; i < FAILOVER_STEP_COUNT; i++)
+		total_us += counter_read(&t->last.step_us[i]);
+	atomic_store(&p->cause, counter_read(&t->last.cause));
+	atomic_store(&p->epoch, counter_read(&t->last.epoch));
+	atomic_store(&p->total_us, total_us);
+	atomic_store(&p->unix_s, unix_s);
+	atomic_store(&t->kept_count, count + 1);
+}
+
 /* ---- output ---- */
 
 void
@@ -176,4 +191,26 @@ timeline_info(const struct timeline *t, struct text *out)
 		total_us += us;
 	}
 	text_add(out, "failover_last_total_ms:%lu.%03lu\r\n", MS(total_us));
+}
+
+/* Redis's exporter passes on only numbers whose names begin with cluster_. So the latest promotion
+ * of each cause also gets two fields that have the cause in their names. */
+void
+timeline_kept_info(const struct timeline *t, struct text *out)
+{
+	uint64_t count = atomic_load(&t->kept_count);
+	bool is_shown[FAILOVER_CAUSE_COUNT] = {};
+	for (uint64_t age = 0; age < count && age < TIMELINE_KEPT; age++) {
+		const struct promotion *p = &t->kept[(count - 1 - age) % countof(t->kept)];
+		uint64_t cause = counter_read(&p->cause), us = counter_read(&p->total_us);
+		uint64_t unix_s = counter_read(&p->unix_s);
+		const char *name = cause_names[cause];
+		text_add(out, "failover%lu:time=%lu,cause=%s,epoch=%lu,total_ms=%lu.%03lu\r\n", age,
+			 unix_s, name, counter_read(&p->epoch), MS(us));
+		if (is_shown[cause])
+			continue;
+		is_shown[cause] = true;
+		text_add(out, "cluster_failover_time_%s:%lu\r\n", name, unix_s);
+		text_add(out, "cluster_failover_ms_%s:%lu.%03lu\r\n", name, MS(us));
+	}
 }

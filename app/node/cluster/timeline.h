@@ -4,7 +4,7 @@
  *     has them --consent--> has won --save--> that is on disk --switch--> the data lcores serve
  *
  * The timeline only watches effects, and decides nothing. Times are monotonic microseconds. Only
- * the control lcore may call, except timeline_info(). A zeroed struct is ready for use.
+ * the control lcore may call, except the two functions for INFO. A zeroed struct is ready for use.
  */
 #pragma once
 #include <stdatomic.h>
@@ -15,6 +15,7 @@
 struct text;
 
 #define TIMELINE_LINE_MAX 320
+#define TIMELINE_KEPT     8u /* promotions */
 
 enum failover_step {
 	FAILOVER_DETECT,
@@ -42,6 +43,10 @@ struct timeline {
 	struct {
 		_Atomic uint64_t cause, epoch, step_us[FAILOVER_STEP_COUNT];
 	} last; /* the last complete promotion; epoch is written last, and read first */
+	struct promotion {
+		_Atomic uint64_t cause, epoch, total_us, unix_s;
+	} kept[TIMELINE_KEPT + 1]; /* a ring; no reader looks at the entry that is written next */
+	_Atomic uint64_t kept_count;
 };
 
 /* Call this after each effect that is carried out. c is the state after its step. */
@@ -53,3 +58,7 @@ bool timeline_on_role_taken(struct timeline *t, uint64_t taken_us);
 /* These append the last complete promotion as a log line, and as the fields of INFO. */
 void timeline_describe(const struct timeline *t, struct text *out);
 void timeline_info(const struct timeline *t, struct text *out);
+/* Adds the last complete promotion to the recent ones. */
+void timeline_keep(struct timeline *t, uint64_t unix_s);
+/* Appends the recent promotions as fields of INFO, the latest first. */
+void timeline_kept_info(const struct timeline *t, struct text *out);

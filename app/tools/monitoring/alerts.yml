@@ -1,7 +1,7 @@
 # Prometheus alert rules for the job "pollis", which scrapes Redis's exporter.
 # operate/troubleshooting.md in the manual sets them up, and reference/info.md has the fields.
 groups:
-  # What a node cannot report itself.
+  # Events, and what a node cannot report itself.
   - name: pollis
     rules:
       - alert: PollisDown
@@ -18,6 +18,20 @@ groups:
         labels: {severity: warning}
         annotations:
           summary: The node keeps restarting. Read journalctl -u pollis.
+
+      # It lasts for 15 minutes. Its value is the failover's duration in ms.
+      - alert: PollisFailover
+        expr: >
+          label_replace({__name__=~"redis_cluster_failover_ms_.+", job="pollis"},
+          "cause", "$1", "__name__", "redis_cluster_failover_ms_(.+)")
+          and label_replace({__name__=~"redis_cluster_failover_time_.+", job="pollis",
+          __name__!~".+_(manual|forced|takeover|failback|shutdown_handover)"},
+          "cause", "$1", "__name__", "redis_cluster_failover_time_(.+)") > time() - 900
+        labels: {severity: warning}
+        annotations:
+          summary: >-
+            The node has replaced its primary in {{ $value }} ms, and nobody had asked for that
+            ({{ $labels.cause }}). Read the former primary's log, and run pollis-status.
 
   - name: pollis-risks
     rules:

@@ -30,8 +30,9 @@ THIRDS = {1: (0, 5460), 2: (5461, 10922), 3: (10923, 16383)}
 PATIENT = ["--cluster-node-timeout", "600000"]
 SYNC = ["--sync-replication", "yes"]
 WAIT_S = 120
-# These depend on the speed of the machine, or on the restarts of earlier steps.
-IGNORED = {"PollisOverloaded", "PollisStalls", "PollisCoresShared", "PollisDropsPackets", "PollisNetworkLoses", "PollisRestarts"}
+# These depend on the speed of the machine, or on the restarts and failovers of earlier steps.
+IGNORED = {"PollisOverloaded", "PollisStalls", "PollisCoresShared", "PollisDropsPackets", "PollisNetworkLoses", "PollisRestarts",
+           "PollisFailover"}
 LONG = pytest.mark.long
 
 
@@ -108,7 +109,9 @@ class Watched(Cluster):
         assert not done.stderr, done.stderr
         report = json.loads(done.stdout)
         assert all(risk["severity"] != "info" for risk in report.get("risks", ()))
-        return done.returncode, {risk["name"]: risk for part in ("risks", "notes") for risk in report.get(part, ())}
+        found = {risk["name"]: risk for part in ("risks", "notes") for risk in report.get(part, ())}
+        found.pop("settings_differ", None)  # most risks are brought about by a directive of one node; test_status.py has this note
+        return done.returncode, found
 
     def shows(self, names="", compared="", logged=True):
         """Waits for exactly these risks, and returns their subjects. compared: those that only pollis-status has."""
@@ -308,12 +311,12 @@ def test_the_guard_of_the_bus():
         lab.shows()
         lab.ask(1, "ACL", "SETUSER", "default", "-cluster|meet")
         lab.ask(4, "CLUSTER", "MEET", *lab.address(1))
-        cure = re.search("the cure is (.*) on this node", lab.shows("bus_refusals")["bus_refusals"])[1]
+        cure = re.search("the cure is (.*) on this node", lab.shows("bus_refusals", "users_differ")["bus_refusals"])[1]
         lab.ask(2, *cure.split())
-        assert lab.endpoint(4) in lab.shows("members_without_key")["members_without_key"]
+        assert lab.endpoint(4) in lab.shows("members_without_key", "users_differ")["members_without_key"]
         lab.own_builds.clear()
         lab.recover("kill", 4)
-        lab.shows()
+        lab.shows("", "users_differ")
 
 
 @LONG
@@ -538,7 +541,7 @@ def test_a_node_is_judged_in_the_role_that_a_failover_would_give_it():
         lab.set(2, "maxmemory-policy", "allkeys-lru", "maxmemory", used * 100 // 120)
         lab.ask(2, "CLIENT", "PAUSE", 600000, "WRITE")
         lab.ask(2, "ACL", "SETUSER", "default", "-psync")
-        lab.shows("no_arbiter replica_paused own_login_refused memory_low")
+        lab.shows("no_arbiter replica_paused own_login_refused memory_low", "users_differ")
         raised(2, "replica_paused", "own_login_refused", "memory_low")
         raised(1)
 
@@ -684,3 +687,21 @@ def test_each_trend_raises_its_alert_once():
         "promql_expr_test": [{"expr": 'count by (alertname) (ALERTS{alertstate="firing"})', "eval_time": "1h", "exp_samples": [
             {"labels": f'{{alertname="Pollis{alert}"}}', "value": 1} for alert in alerts]}]}]}))
     run("promtool", "test", "rules", "test.yml")
+
+
+@LONG
+def test_only_an_unplanned_failover_raises_an_alert_with_its_cause_and_duration():
+    def alerts():
+        return [alert for alert in lab.prometheus.alerts() if alert["alertname"] == "PollisFailover"]
+
+    with Watched(4, ["--cluster-node-timeout", "15000"]) as lab:
+        lab.form(THIRDS, {4: 1})
+        lab.await_sync(4)
+        lab.ask(4, "CLUSTER", "FAILOVER", "TAKEOVER")
+        wait_until(lambda: lab.prometheus.query("redis_cluster_failover_ms_takeover") == {4}, "the duration is exported", WAIT_S, every=0.3)
+        lab.await_sync(1)
+        lab.kill(4)
+        alert, = wait_until(alerts, "the alert fires", WAIT_S, every=0.3)
+        info = fields(lab.text(1, "INFO", "cluster"))
+        assert (alert["who"], alert["cause"]) == (1, info["failover_last_cause"])
+        assert f" in {float(info['failover_last_total_ms']):.15g} ms" in alert["summary"]

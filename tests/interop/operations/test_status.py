@@ -8,9 +8,12 @@ import time
 
 import pytest
 
-from lab import ROOT, Cluster, Connection, Refusal, fields, keeper, wait_until
+from lab import ROOT, Cluster, Connection, Node, RedisServer, Refusal, fields, keeper, wait_until
+from lab.boot_id import booted_as
 from lab.localhost import Localhost
 from lab.network import Bridge6
+from lab.node import NODE_IP
+from lab.replica_set import PASSWORD, replica_set
 from lab.service_address import SERVICE_IP, ServiceSet
 from lab.tls import Certificates
 
@@ -50,7 +53,9 @@ def test_a_mixed_cluster_from_health_to_outage(version):
         lab.form(dict(zip((1, "r1", 3), THIRDS)), {"r3": 1, 2: "r1", "r2": 3})
         lab.ask(3, "SET", "a", "b")
         for who in 1, "r1", "r2":
-            shards = await_report(0, "", lab.endpoint(who))["shards"]
+            report = await_report(0, "", lab.endpoint(who))
+            assert "settings_differ" not in [note["name"] for note in report["notes"]]
+            shards = report["shards"]
             assert [shard["slots"] for shard in shards] == [[list(slots)] for slots in THIRDS]
             servers = [node["server"].lower().split()[0] for shard in shards for node in shard["nodes"]]
             assert servers == ["pollis", "redis", version.split("-")[0], "pollis", "pollis", "redis"]
@@ -118,6 +123,94 @@ def test_machines_count_without_zones():
         await_report(0, "", lab.endpoint(1))
 
 
+def test_nodes_with_addresses_of_their_own_can_share_a_machine(tmp_path):
+    machines = {1: "a", 2: "b", 3: "c", 4: "a", 5: "c", 6: "b"}
+    with Cluster(6, options=PATIENT, own_prefix=lambda who: booted_as(tmp_path, machines[who])) as lab:
+        lab.form(dict(zip((1, 2, 3), THIRDS)), {4: 1, 5: 2, 6: 3})
+        found = subjects(await_report(1, "shard_on_one_host", lab.endpoint(1)))
+        assert found["shard_on_one_host"] == f"slots 0-5460 are on the machine of {lab.endpoint(1)}"
+        lab.ask(5, "CLUSTER", "FAILOVER", "TAKEOVER")
+        assert subjects(await_report(1, "shard_on_one_host host_quorum", lab.endpoint(1)))["host_quorum"].endswith(" has 2 of 3")
+
+
+def test_users_and_directives_are_compared_across_shards_and_servers():
+    def notes():
+        report = await_report(1, usual, lab.endpoint(1))
+        return [subject for note in report["notes"] if note["name"] == "settings_differ" for subject in note["subjects"]]
+
+    usual = "no_replica host_quorum"  # the stock servers share one address
+    rules = "on >secret ~shop:* %R~catalog:* &orders +@all -@dangerous -hset (~log +lpush)".split()
+    with Cluster(2, stock=2, version={"r1": "valkey-9.1"}, options=PATIENT) as lab:
+        lab.form(dict(zip((1, "r1", "r2"), THIRDS)), {2: 1})
+        for who in 1, 2, "r2":
+            lab.ask(who, "ACL", "SETUSER", "shop", *rules)
+        assert subjects(await_report(1, f"{usual} users_differ", lab.endpoint(1)))["users_differ"] == f"{lab.endpoint(1)} and {lab.endpoint('r1')}: shop"
+        lab.ask("r1", "ACL", "SETUSER", "shop", *"on >secret %R~catalog:* ~shop:* &orders +@all -hset -@dangerous (~log +lpush)".split())
+        for who in lab.everybody():
+            lab.ask(who, "CONFIG", "SET", "notify-keyspace-events", "KEgnx")
+        assert notes() == []
+        for rule in "~more", "-get", "&news", "(~other +get)":
+            lab.ask(2, "ACL", "SETUSER", "shop", rule)
+            assert subjects(await_report(1, f"{usual} users_differ", lab.endpoint(1)))["users_differ"].endswith(f"{lab.endpoint(2)}: shop")
+            lab.ask(2, "ACL", "SETUSER", "shop", "reset", *rules)
+
+        lab.ask("r1", "CONFIG", "SET", "maxmemory", "1gb", "maxmemory-policy", "allkeys-lru")
+        lab.ask(2, "CONFIG", "SET", "maxmemory", "100mb")
+        assert notes() == [f"maxmemory-policy: {lab.endpoint(1)} and 2 more have noeviction, {lab.endpoint('r1')} has allkeys-lru",
+                           f"maxmemory: {lab.endpoint(1)} has 0, {lab.endpoint(2)} has {100 << 20}"]
+
+
+def test_a_crash_stays_in_the_report_after_later_failovers():
+    def failovers():
+        report = json.loads(status("--json", lab.endpoint(2))[1])
+        return [(record["node"], record["cause"]) for record in report["shards"][0]["failovers"]]
+
+    with Cluster(4, options=["--cluster-node-timeout", "5000", "--cluster-allow-replica-migration", "no"]) as lab:
+        lab.form(dict(zip((1, 2, 3), THIRDS)), {4: 1})
+        wait_until(lambda: "master_link_status:up" in lab.text(4, "INFO", "replication"), "the replica is in sync", 60)
+        lab.kill(1)
+        expected = wait_until(failovers, "the replica takes over", 60)
+        assert expected in ([(lab.endpoint(4), cause)] for cause in ("crash_notice", "node_timeout"))
+        lab.start(1)
+        for who in 1, 4:
+            wait_until(lambda: "master_link_status:up" in lab.text(who, "INFO", "replication"), f"{who} is in sync", 60)
+            lab.ask(who, "CLUSTER", "FAILOVER", "TAKEOVER")
+            expected.insert(0, (lab.endpoint(who), "takeover"))
+            wait_until(lambda: failovers() == expected, lambda: f"{failovers()} is {expected}", 60)
+        assert f"cause: {expected[-1][1]}" in shown(lab.endpoint(2))
+
+
+def test_a_standalone_node(tmp_path):
+    with Node() as node:
+        node.redis().set("key", "value")
+        assert await_report(0, "", NODE_IP)["shards"][0]["nodes"][0]["keys"] == 1
+        assert "OK: a standalone node, 0 risks" in shown(NODE_IP)
+        node.redis().config_set("min-replicas-to-write", 1)
+        await_report(2, "too_few_replicas", NODE_IP)
+        stock = RedisServer(str(tmp_path), "--min-replicas-to-write", "1")
+        with stock as client:
+            await_report(2, "too_few_replicas", f"127.0.0.1:{stock.port}")
+            client.execute_command("REPLICAOF", "127.0.0.1", 1)
+            await_report(1, "replica_behind", f"127.0.0.1:{stock.port}")
+
+
+def test_members_of_a_set_that_return_with_empty_folders_are_asked_at_their_listed_addresses():
+    def sees_all(seed):
+        report = json.loads(status("--json", lab.endpoint(seed), REDISCLI_AUTH=PASSWORD)[1])
+        states = {node["address"]: node["state"] for shard in report.get("shards", ()) for node in shard["nodes"]}
+        remedies = {risk["name"]: risk["remedy"] for risk in report.get("risks", ())}
+        return [states.get(lab.endpoint(who)) for who in lost] == ["new"] * 2 and lab.endpoint(left) in states and (states, remedies)
+
+    with replica_set() as lab:
+        *lost, left = lab.settle()
+        lab.lose_folder(*lost)
+        lab.start(*lost)
+        for seed in left, lost[0]:
+            states, remedies = wait_until(lambda: sees_all(seed), "the report has the survivor and both new nodes", 60, every=0.3)
+            assert ":0" not in states and "not_joined" in remedies
+            assert "TAKEOVER" in remedies["primary_down"] and "FORCE" not in remedies["primary_down"]
+
+
 def test_a_node_is_judged_in_the_role_that_a_failover_would_give_it():
     with Cluster(1, stock=1, version="valkey-9.1", options=PATIENT) as lab:
         lab.form({"r1": (0, 16383)}, {1: "r1"})
@@ -158,7 +251,7 @@ def test_a_member_without_the_password_of_the_others():
         for who in lab.everybody():
             lab.ask(who, "ACL", "SETUSER", "admin", "on", ">secret", "+@all")
         lab.ask(1, "ACL", "SETUSER", "default", "off")
-        report = await_report(1, f"{usual} password_missing", "--user", "admin", "-a", "secret", lab.endpoint(1))
+        report = await_report(1, f"{usual} password_missing users_differ", "--user", "admin", "-a", "secret", lab.endpoint(1))
         assert subjects(report)["password_missing"] == lab.endpoint(2)
 
 

@@ -236,6 +236,32 @@ START_TEST(other_changes_of_role_are_no_failover)
 }
 END_TEST
 
+START_TEST(later_promotions_keep_a_crash_until_it_is_the_oldest_of_too_many)
+{
+	char bytes[2048] = {0};
+	fresh();
+	for (unsigned n = 0; n <= TIMELINE_KEPT; n++) {
+		view->election.cause = n == 0 ? FAILOVER_CRASH_NOTICE : FAILOVER_FORCED;
+		win();
+		timeline_keep(&timeline, 1000 + n);
+		role_after(0, primary);
+		struct text text = {.at = bytes, .size = sizeof(bytes) - 1};
+		timeline_kept_info(&timeline, &text);
+		bytes[text.len] = '\0';
+		ck_assert_int_eq(strstr(bytes, ":time=1000,cause=crash_notice,epoch=7,") != NULL,
+				 n < TIMELINE_KEPT);
+		ck_assert_int_eq(strstr(bytes, "cluster_failover_time_crash_notice:1000") != NULL,
+				 n < TIMELINE_KEPT);
+	}
+	ck_assert_ptr_eq(strstr(bytes, "failover0:time=1008,cause=forced,epoch=7,total_ms=4.350\r\n"
+				       "cluster_failover_time_forced:1008\r\n"
+				       "cluster_failover_ms_forced:4.350\r\n"
+				       "failover1:time=1007,cause=forced,epoch=7,total_ms=4.350\r\n"
+				       "failover2:"),
+			 bytes);
+}
+END_TEST
+
 int
 main(void)
 {
@@ -246,5 +272,6 @@ main(void)
 		a_lost_election_counts_as_waiting, the_failure_of_an_earlier_primary_does_not_count,
 		a_primary_that_yields_is_a_restart_handover, each_kind_of_request_has_its_cause,
 		the_switch_lasts_until_the_slots_are_published_too,
-		other_changes_of_role_are_no_failover);
+		other_changes_of_role_are_no_failover,
+		later_promotions_keep_a_crash_until_it_is_the_oldest_of_too_many);
 }
