@@ -102,7 +102,12 @@ spec:
         - name: pollis
           image: registry.example/pollis:0.5.0 # yours
           # A pod keeps its name when its address changes. The name may have 45 characters.
-          args: [--cluster-announce-ip, "$(POD_NAME).pollis.$(POD_NAMESPACE).svc"]
+          # The machine counts as a zone, so the nodes report a shard that is on one machine.
+          args:
+            - --cluster-announce-ip
+            - $(POD_NAME).pollis.$(POD_NAMESPACE).svc
+            - --availability-zone
+            - $(NODE_NAME)
           securityContext:
             allowPrivilegeEscalation: false
             capabilities:
@@ -119,6 +124,10 @@ spec:
             limits:
               memory: 2560Mi
           env:
+            - name: NODE_NAME
+              valueFrom:
+                fieldRef:
+                  fieldPath: spec.nodeName
             - name: POD_NAME
               valueFrom:
                 fieldRef:

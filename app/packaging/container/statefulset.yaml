@@ -77,6 +77,8 @@ spec:
       containers:
         - name: pollis
           image: registry.example/pollis:0.5.0 # yours
+          # The machine counts as a zone, so the nodes report a shard that is on one machine.
+          args: [--availability-zone, "$(NODE_NAME)"]
           securityContext:
             allowPrivilegeEscalation: false
             capabilities:
@@ -90,6 +92,10 @@ spec:
               hugepages-2Mi: 2Gi
               intel.com/sriov_vfio: "1" # yours
           env:
+            - name: NODE_NAME
+              valueFrom:
+                fieldRef:
+                  fieldPath: spec.nodeName
             - name: POD_INDEX
               valueFrom:
                 fieldRef:

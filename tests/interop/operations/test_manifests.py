@@ -32,7 +32,7 @@ class Manifest:
 
     def environment(self, index):
         """The variables that are given or come from the pod's fields."""
-        of_pod = {"metadata.name": f"{self.name}-{index}", "metadata.namespace": NAMESPACE,
+        of_pod = {"metadata.name": f"{self.name}-{index}", "metadata.namespace": NAMESPACE, "spec.nodeName": f"worker-{index % 3}",
                   "metadata.labels['apps.kubernetes.io/pod-index']": str(index)}
         found = {}
         for one in self.container["env"]:
@@ -103,3 +103,9 @@ def test_pods_with_virtual_functions_have_addresses_of_their_own_that_do_not_cha
                      "POLLIS_CPUS": manifest.container["resources"]["limits"]["cpu"]}
         text = run(sys.executable, f"{SOURCE}/entrypoint", "--print", env=variables).stdout
         check(f"\nip 192.0.2.{host}/24\n" in text, text)
+
+
+@pytest.mark.parametrize("file", ["statefulset.yaml", "statefulset-shared.yaml"])
+def test_a_pods_machine_is_its_zone(file):
+    options = Manifest(file).options(4)
+    assert options[options.index("--availability-zone") + 1] == "worker-1"
