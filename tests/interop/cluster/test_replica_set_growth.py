@@ -11,6 +11,8 @@ from redis.sentinel import Sentinel
 from lab import PORT, Connection, Down, Refusal, fields, wait_until
 from lab.faults import Wires
 from lab.growth import DATABASES, HALVES, GrowingSet, cluster_directives
+from lab.managed import run_tool
+from lab.manual import code_blocks
 from lab.migration import await_state, begin
 from lab.replica_set import MEMBERS, NAME, PASSWORD
 from lab.service_address import SERVICE_IP
@@ -37,17 +39,25 @@ def move_half(lab):
     wait_until(has_moved, "the new shard has half of the slots", WAIT_S, tolerate=(Down, Refusal))
 
 
+def operate(lab, words):
+    """The manual's hosts 192.0.2.11 to 16 are the nodes 1 to 6. A crash may just have happened."""
+    lab.in_step()
+    if words[0] == "rebalance":
+        lab.in_step(*NEW)
+    run_tool(*(lab.endpoint(int(word[-1])) if word.startswith("192.0.2.") else word for word in words), password=PASSWORD)
+
+
 def assert_two_shards(lab):
-    """Each has the keys of its half in all databases, and no others."""
+    """Each has the keys of one half in all databases, and no others."""
     def tags(who, database):
         with Connection(lab.address(who), WAIT_S) as node:
             node.call("SELECT", database)
             return {key.decode().partition("}")[0] + "}" for key in node.call("KEYS", "*")}
 
     lab.check_writes()
-    for shard, ledger in zip((MEMBERS, NEW), lab.ledgers):
-        wait_until(lambda: all(tags(lab.in_step(*shard)[0], database) == {ledger.tag} for database in DATABASES),
-                   f"{shard} has its keys", WAIT_S, tolerate=(Down, Refusal))
+    halves = sorted([ledger.tag] for ledger in lab.ledgers[:2])
+    wait_until(lambda: all(sorted(list(tags(lab.in_step(*shard)[0], database)) for shard in (MEMBERS, NEW)) == halves for database in DATABASES),
+               "each shard has its keys", WAIT_S, tolerate=(Down, Refusal))
     print(sum(len(ledger.acknowledged) for ledger in lab.ledgers), "writes;", [dict(ledger.errors) for ledger in lab.ledgers])
 
 
@@ -72,10 +82,12 @@ def lose_power(lab):
     lab.start(*lab.everybody())
 
 
-@pytest.mark.parametrize("crash", [None, pytest.param(crash_primary, marks=pytest.mark.long), pytest.param(lose_power, marks=pytest.mark.long)])
+@pytest.mark.long
+@pytest.mark.parametrize("crash", [None, crash_primary, lose_power])
 def test_a_set_with_three_databases_becomes_two_shards(crash):
     """The crash follows every step."""
-    steps = [*3 * [lambda: lab.convert(lab.next_member())], lambda: lab.add_shard(*NEW), lambda: move_half(lab)]
+    add, rebalance = (line.split()[1:] for line in code_blocks("start/one-shard.md")["Growing into a cluster"][2].splitlines())
+    steps = [*3 * [lambda: lab.convert(lab.next_member())], lambda: operate(lab, add), lambda: operate(lab, rebalance)]
     with GrowingSet(*ALWAYS, count=6) as lab, lab.load():
         ids = [lab.ask(who, "CLUSTER", "MYID") for who in MEMBERS]
         for step in steps:
@@ -103,9 +115,8 @@ def test_the_service_address_stays_with_the_first_shard():
         wait_until(lambda: min(lab.ask(NEW[0], "CLUSTER", "SLOTS"))[2][0].decode() == SERVICE_IP, "the map names the address", WAIT_S)
 
 
-@pytest.mark.long
 def test_both_kinds_of_client_work_until_the_primary_restarts_and_the_set_can_go_back():
-    with GrowingSet(*ALWAYS) as lab:
+    with GrowingSet(*ALWAYS, "--shutdown-timeout", "2") as lab:
         old = Sentinel(lab.sentinels(), socket_timeout=WAIT_S).master_for(NAME, password=PASSWORD, socket_timeout=WAIT_S)
         old.mset({"a": 1, "b": 1})
         for _ in range(2):
