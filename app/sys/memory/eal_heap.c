@@ -2,6 +2,8 @@
  * which shows that size however the arguments have spelled it. */
 #include "app/sys/memory/eal_heap.h"
 
+#include <sys/resource.h>
+
 #include <rte_eal.h>
 #include <rte_lcore.h>
 #include <rte_log.h>
@@ -83,16 +85,21 @@ allocate_all(int socket_id, void **list)
 	return list;
 }
 
-/* Only a request finds all limits: --socket-limit, the mount's, the cgroup's and EAL's own. */
+/* Only a request finds all limits: --socket-limit, the mount's, the cgroup's and EAL's own.
+ * EAL keeps a descriptor for each page, so it gets only half of those. */
 static void
 take_free_pages(void)
 {
 	void **list = NULL;
+	struct rlimit files;
+	getrlimit(RLIMIT_NOFILE, &files);
+	setrlimit(RLIMIT_NOFILE, &(struct rlimit){files.rlim_cur / 2, files.rlim_max});
 	int level = rte_log_get_level(RTE_LOGTYPE_EAL);
 	rte_log_set_level(RTE_LOGTYPE_EAL, RTE_LOG_CRIT); /* a refusal is an error to EAL */
 	for (unsigned i = 0; i < rte_socket_count(); i++)
 		list = allocate_all(rte_socket_id_by_idx(i), list);
 	rte_log_set_level(RTE_LOGTYPE_EAL, (uint32_t)level);
+	setrlimit(RLIMIT_NOFILE, &files);
 	eal_heap_close();
 	while (list != NULL) {
 		void **next = (void **)*list;

@@ -48,9 +48,9 @@ static const struct {
 	 .means = "no write permission on the hugetlbfs mount: add --in-memory, which needs no "
 		  "mount, or chown the mount point"},
 	{.said = "Cannot init memory",
-	 .means =
-		 "cannot allocate memory: run pollis-hugepages reserve 1024 (app/tools/hugepages), "
-		 "or start with --no-huge -m 512"},
+	 .means = "cannot allocate memory: run pollis-hugepages reserve 1024 (app/tools/hugepages) "
+		  "and keep ulimit -n above the number of pages, "
+		  "or start with --no-huge -m 512"},
 	{.said = "Cannot create lock on",
 	 .means = "another process uses this --file-prefix: stop it, or choose another "
 		  "--file-prefix"},

@@ -1,5 +1,6 @@
 """Nodes on real hugepages keep their size. The figures are the kernel's."""
 import contextlib
+import os
 import pathlib
 import re
 import tempfile
@@ -46,10 +47,11 @@ class Cache:
         self.argv = [f"{BUILD}/app/pollis", "--lcores", "(0-1)@(0-1)", *memory.split(), "--no-pci", "--no-telemetry",
                      "--file-prefix", f"pollis-huge{number}", "--vdev", f"net_tap0,iface=dtap{number}", "--",
                      "--ip", f"{self.address[0]}/24", *OPTIONS]
+        self.environment = {**os.environ, "RUNTIME_DIRECTORY": processes.folder}
         self.start()
 
     def start(self):
-        self.process = self.processes.serve(f"node{self.number}", self.argv, env={"RUNTIME_DIRECTORY": self.processes.folder})
+        self.process = self.processes.serve(f"node{self.number}", self.argv, env=self.environment)
         run("ip", "addr", "replace", f"10.77.{self.number}.1/24", "dev", f"dtap{self.number}")
         run("ip", "link", "set", f"dtap{self.number}", "up")
 
@@ -101,6 +103,11 @@ def test_a_node_without_a_size_stays_within_its_mount():
         node = Cache(processes, 0, f"--huge-dir {mount}")
         node.fill()
         assert mapped_mb(node.process) == SIZE_MB
+
+
+def test_a_node_without_a_size_keeps_descriptors_for_its_port():
+    with Hugepages(3 * SIZE_MB), Processes(("prlimit", "--nofile=256")) as processes:
+        Cache(processes, 0, "--in-memory").fill()
 
 
 def test_a_size_that_is_too_small_is_an_error():
