@@ -31,9 +31,11 @@ def call() -> bool:
     try:
         if kind == "subscribed" and settings["cluster"]:
             with client.pubsub() as subscriber:
+                node = client.get_node_from_key(key)
                 subscriber.ssubscribe(key)
                 while True:
-                    if message := subscriber.get_sharded_message(ignore_subscribe_messages=True, timeout=1):
+                    message = subscriber.get_sharded_message(timeout=1, target_node=node)  # it spins without a node
+                    if message and message["type"] == "smessage":
                         report(message["data"])
         elif kind == "subscribed":
             with client.pubsub(ignore_subscribe_messages=True) as subscriber:
