@@ -241,6 +241,18 @@ def address(text: str) -> Section:
                     *([title, *(cell(name, table) for table in columns.values())] for name, title in titles.items())])
 
 
+def cluster_address(text: str) -> Section:
+    def cell(name: str, part: str) -> str:
+        rows = (rows_of(rf"^{part}, {fault}\n(?:.+\n)*?{name} +(\S+)", text)[0] for fault in ("kill", "freeze", "cut"))
+        return "; ".join("–" if row[1] == "hangs" else f"{int(row[1]):,}" for row in rows)
+
+    columns = {"Addresses": "async", "With `sync-replication`": "sync", "No addresses": "own", "Valkey": "valkey"}
+    titles = {"server": "The server", "go-redis": "go-redis", "node-redis": "node-redis", "valkey-glide": "valkey-glide",
+              "redis-py-url": "redis-py", "ioredis": "ioredis"}
+    return Section([["Gap in ms: `kill -9`; frozen host; lost link", *columns],
+                    *([title, *(cell(name, part) for part in columns.values())] for name, title in titles.items())])
+
+
 def incident(text: str) -> Section:
     rows_of(r"^The targets were ", text)
     names = ["Pollis", *peers(text)]
@@ -288,6 +300,7 @@ BENCHMARKS = {
     "job-rate": Benchmark("job-rate.txt", job_rate, "scripts/bench job-rate"),
     "failover": Benchmark("quick-failover.txt", failover, "scripts/bench quick-failover"),
     "address": Benchmark("address.txt", address, "scripts/bench address"),
+    "cluster-address": Benchmark("cluster-address.txt", cluster_address, "scripts/bench cluster-address"),
     "sentinel": Benchmark("sentinel.txt", linked(r"^(ok|NOT MET): "), "scripts/bench sentinel --brief --rounds 3"),
     "incident": Benchmark("incident.txt", incident, "scripts/bench incident --servers pollis valkey-9.1 --data strings"),
     "large": Benchmark("large.txt", linked(r"^set-c16-p1-100000B-card "),
