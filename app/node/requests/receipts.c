@@ -5,6 +5,7 @@
 #include "app/net/tcp/service.h"
 #include "app/node/requests/connections.h"
 #include "app/node/requests/queues.h"
+#include "proto/base/elapsed.h"
 
 constexpr uint64_t POLL_US = 1000;
 
@@ -121,9 +122,13 @@ turn_redirects(struct serve *serve, uint64_t now_us)
 	bool has_moved = !TAILQ_EMPTY(&serve->receipts.moved);
 	if (has_moved)
 		close_moved(serve, now_us);
-	if (!has_successor(serve))
+	if (!has_successor(serve)) {
 		publish_redirects(serve, true);
-	else if (has_moved || serve->receipts.redirects)
+		return;
+	}
+	if (serve->receipts.redirects && serve->pause.count > 0) /* no pause delays a redirection */
+		serve->pause.retry_at_us = sooner(serve->pause.retry_at_us, now_us + POLL_US);
+	if (has_moved || serve->receipts.redirects)
 		publish_redirects(serve, has_moved || serve->pause.count > 0 ||
 						 serve->park.count > 0 || owes_replies(serve));
 }

@@ -107,14 +107,15 @@ def test_a_planned_stop_answers_each_request(sync):
 
 
 def test_a_handover_closes_a_connection_with_its_last_moved():
-    """A library would otherwise send its next request there, just before the reset."""
-    with ServiceCluster() as lab, Connection(SERVICES[0]) as client:
+    """A library would otherwise send its next request there, just before the reset. An operator's pause delays no MOVED."""
+    with ServiceCluster() as lab, Connection(SERVICES[0]) as client, Connection(SERVICES[0]) as in_multi:
+        in_multi.call("MULTI")
+        in_multi.call("INCR", TAG)
         lab.ask(1, "CLIENT", "PAUSE", 60000, "WRITE")
-        client.send(*3 * [("INCR", TAG)])
+        client.send(("EVAL", "return redis.call('INCR', KEYS[1])", 1, TAG), *2 * [("INCR", TAG)])
+        in_multi.send(("EXEC",))
         lab.ask(2, "CLUSTER", "FAILOVER")
-        wait_until(lambda: lab.state(1)["role"] == "slave", "the handover ends")
-        lab.ask(1, "CLIENT", "UNPAUSE")
-        assert [str(client.receive()) for _ in range(3)] == 3 * [f"MOVED {TAG_SLOT} {lab.endpoint(2)}"]
+        assert [str(each.receive()) for each in (in_multi, *3 * [client])] == 4 * [f"MOVED {TAG_SLOT} {lab.endpoint(2)}"]
         with pytest.raises(Down):
             client.receive()
         assert lab.serving() == 2
