@@ -153,6 +153,17 @@ capture_frames(struct port *port, uint16_t queue, struct rte_mbuf *const *frames
 
 /* ---- in the reader's thread ---- */
 
+/* "protochain" compiles to a loop, which one packet can keep going for ever. */
+static bool
+has_loop(const struct bpf_program *program)
+{
+	for (unsigned i = 0; i < program->bf_len; i++)
+		if (program->bf_insns[i].code == (BPF_JMP | BPF_JA) &&
+		    (int32_t)program->bf_insns[i].k < 0)
+			return true;
+	return false;
+}
+
 static bool
 compile_filter(struct capture *c, const char *filter, char error[CAPTURE_ERROR_MAX])
 {
@@ -164,7 +175,11 @@ compile_filter(struct capture *c, const char *filter, char error[CAPTURE_ERROR_M
 			 compiler != NULL ? pcap_geterr(compiler) : "out of memory");
 	if (compiler != NULL)
 		pcap_close(compiler);
-	return compiled;
+	if (!compiled || !has_loop(&c->filter))
+		return compiled;
+	pcap_freecode(&c->filter);
+	snprintf(error, CAPTURE_ERROR_MAX, "invalid filter: it needs a loop, as protochain does");
+	return false;
 }
 
 static uint64_t

@@ -155,10 +155,20 @@ def test_a_reader_that_stops_or_dies_costs_only_its_own_packets(tmp_path):
         assert node.process.returncode == 0 and any(b"captured-key" in frame for frame in packets(path))
 
 
+def test_only_its_owner_can_read_a_file_that_existed(tmp_path):
+    path = tmp_path / "packets"
+    path.write_bytes(100000 * b"x")
+    path.chmod(0o644)
+    with Node(memory=300) as node, capturing(node.name, path):
+        talk()
+    assert path.stat().st_mode & 0o777 == 0o600 and not path.read_bytes().endswith(b"xxxx")
+
+
 def test_errors_name_their_cause_and_leave_no_file(tmp_path):
     path = tmp_path / "packets"
     with Node(memory=300) as node:
         assert "invalid filter" in refusal(node.name, path, "--filter", "tcp prot 1")
+        assert "needs a loop" in refusal(node.name, path, "--filter", "ip protochain 6")
         assert "bytes too long" in refusal(node.name, path, "--filter", "tcp or " * 200 + "udp")
         assert "not between 1 and" in refusal(node.name, path, "--seconds", "0")
         assert str(node.process.pid) in refusal(node.name, path, "--pid", "1")
