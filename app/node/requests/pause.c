@@ -65,9 +65,15 @@ read_is_paused(const struct serve *serve, const struct call *call, uint32_t stop
 static bool
 replica_refuses(struct server *server, const struct call *call, uint32_t stops)
 {
-	return (stops & STOP_CLIENT_PAUSE) && node_role(server_group(server)) == ROLE_REPLICA &&
-	       server_config(server)->replica_read_only && (call_flags(call) & COMMAND_WRITE) &&
-	       stops_allow(stops, ACTION_REDIRECT);
+	const struct server_group *group = server_group(server);
+	if (!(stops & STOP_CLIENT_PAUSE) || node_role(group) != ROLE_REPLICA ||
+	    !stops_allow(stops, ACTION_REDIRECT))
+		return false;
+	bool is_moved = group->sharded && call->key.at != NULL &&
+			!(call->session->flags & SESSION_READONLY) &&
+			!(call_flags(call) & COMMAND_PUBSUB);
+	return is_moved ||
+	       (server_config(server)->replica_read_only && (call_flags(call) & COMMAND_WRITE));
 }
 
 /* No pause delays a redirection. But during FAILOVER even a read waits for one, since the new
