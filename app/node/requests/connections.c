@@ -262,6 +262,9 @@ parting_of(const struct serve *serve, const struct client *client)
 		return PARTING_RESET;
 	if (client->end == CLIENT_END_UNCONFIRMED) /* it has been reset */
 		return PARTING_CLOSE;
+	if (client->receipt == RECEIPT_MOVED && !client->half_closed && !serve->draining &&
+	    !(client->session.flags & SESSION_CLOSE_NOW))
+		return PARTING_LINGER; /* receipts.c */
 	if (serve->draining || !has_much_output(client))
 		return cork_lingers(serve, client) ? PARTING_LINGER : PARTING_CLOSE;
 	bool is_killed = (client->session.flags & SESSION_CLOSE_NOW) != 0;

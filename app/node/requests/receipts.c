@@ -87,18 +87,26 @@ has_requests(const struct client *client)
 	       client->waiter != nullptr || client->in_group;
 }
 
-static void
+/* Returns whether one still lacks a reply. Each lingers after its FIN, because a late request at a
+ * released connection would cause a reset, and that would discard the replies before it. */
+static bool
 close_moved(struct serve *serve, uint64_t now_us)
 {
-	struct client *next = TAILQ_FIRST(&serve->receipts.moved);
-	for (struct client *client = next; client != nullptr; client = next) {
-		next = TAILQ_NEXT(client, receipt_link);
-		if (client->end != CLIENT_OPEN || has_requests(client))
-			continue;
-		client->session.flags |= SESSION_CLOSE_AFTER_REPLY;
-		serve_mark_end(serve, client, CLIENT_END_KILLED);
+	struct client *client;
+	bool lacks_reply = false;
+	TAILQ_FOREACH (client, &serve->receipts.moved, receipt_link) {
+		if (client->end == CLIENT_OPEN && client->cork == CORK_NONE &&
+		    !has_requests(client)) {
+			client->session.flags |= SESSION_CLOSE_AFTER_REPLY;
+			client_flush(client);
+			conn_close(client->conn, now_us);
+			serve_mark_end(serve, client, CLIENT_END_KILLED);
+		}
+		lacks_reply |= client->end == CLIENT_OPEN ||
+			       (!client->is_reset && conn_unacknowledged(client->conn) > 0);
 	}
 	serve_end_marked(serve, now_us);
+	return lacks_reply;
 }
 
 static bool
@@ -119,9 +127,7 @@ has_successor(const struct serve *serve)
 static void
 turn_redirects(struct serve *serve, uint64_t now_us)
 {
-	bool has_moved = !TAILQ_EMPTY(&serve->receipts.moved);
-	if (has_moved)
-		close_moved(serve, now_us);
+	bool has_moved = !TAILQ_EMPTY(&serve->receipts.moved) && close_moved(serve, now_us);
 	if (!has_successor(serve)) {
 		publish_redirects(serve, true);
 		return;

@@ -1,11 +1,12 @@
 """The slot map names each shard's service address, which follows that shard's primary."""
+import contextlib
 import signal
 import time
 
 import pytest
 
 from lab import Connection, Down, Refusal, fields, stays, wait_until
-from lab.background import running
+from lab.background import Repeating, running
 from lab.chaos.address_faults import Switch
 from lab.counter import go_on
 from lab.imports import as_dict
@@ -119,6 +120,23 @@ def test_a_handover_closes_a_connection_with_its_last_moved():
         with pytest.raises(Down):
             client.receive()
         assert lab.serving() == 2
+
+
+def test_requests_that_keep_coming_cost_the_held_ones_no_reply():
+    """The client sends without waiting. Only what it sends after the last MOVED can lack a reply."""
+    def send():
+        with contextlib.suppress(Down):
+            client.send(("INCR", TAG))
+
+    with ServiceCluster() as lab:
+        for _ in range(4):
+            holder, heir = lab.roles()
+            lab.ask(holder, "CLIENT", "PAUSE", 60000, "WRITE")
+            with Connection(SERVICES[0]) as client, running(Repeating(send, 0.0001)):
+                wait_until(lambda: fields(lab.ask(holder, "INFO", "clients"))["blocked_clients"] == "1", "a request is held")
+                lab.ask(heir, "CLUSTER", "FAILOVER")
+                assert str(client.receive()) == f"MOVED {TAG_SLOT} {lab.endpoint(heir)}"
+            lab.ask(holder, "CLIENT", "UNPAUSE")
 
 
 @MODES
