@@ -577,9 +577,9 @@ bus_decode(struct span frame, struct bus_gossip *gossip, struct bus_msg *out)
 /* ---- values to bytes ---- */
 
 static size_t
-name_extension_size(const char *name)
+name_extension_size(const char *name, size_t size)
 {
-	return extension_size(strnlen(name, BUS_NAME_MAX - 1) + 1);
+	return extension_size(strnlen(name, size - 1) + 1);
 }
 
 static size_t
@@ -588,15 +588,15 @@ ping_size(const struct bus_ping *ping)
 	size_t size = (size_t)ping->gossip_count * BUS_GOSSIP_SIZE +
 		      (size_t)ping->forgotten_count * EXT_FORGOTTEN_SIZE;
 	if ((ping->extensions & BUS_EXT_HOSTNAME) != 0)
-		size += name_extension_size(ping->hostname);
+		size += name_extension_size(ping->hostname, sizeof(ping->hostname));
 	if ((ping->extensions & BUS_EXT_NODENAME) != 0)
-		size += name_extension_size(ping->nodename);
+		size += name_extension_size(ping->nodename, sizeof(ping->nodename));
 	if ((ping->extensions & BUS_EXT_ZONE) != 0)
-		size += name_extension_size(ping->zone);
+		size += name_extension_size(ping->zone, sizeof(ping->zone));
 	if (ping->service.ip[0] != '\0')
-		size += name_extension_size(ping->service.ip);
+		size += name_extension_size(ping->service.ip, sizeof(ping->service.ip));
 	if (ping->service.name[0] != '\0')
-		size += name_extension_size(ping->service.name);
+		size += name_extension_size(ping->service.name, sizeof(ping->service.name));
 	if ((ping->extensions & BUS_EXT_SHARD_ID) != 0)
 		size += EXT_SHARD_ID_SIZE;
 	if ((ping->extensions & BUS_EXT_KEYS) != 0)
@@ -691,9 +691,9 @@ encode_extension_head(enum extension_type type, size_t size, uint8_t *at)
 
 /* Returns the end. */
 static uint8_t *
-encode_name(enum extension_type type, const char *name, uint8_t *at)
+encode_name(enum extension_type type, const char *name, size_t name_size, uint8_t *at)
 {
-	size_t size = name_extension_size(name);
+	size_t size = name_extension_size(name, name_size);
 	copy_text(encode_extension_head(type, size, at), name, size - EXT_DATA);
 	return at + size;
 }
@@ -724,23 +724,25 @@ encode_ping(const struct bus_msg *msg, uint8_t *frame)
 	for (unsigned i = 0; i < ping->gossip_count; i++, at += BUS_GOSSIP_SIZE)
 		encode_gossip(&ping->gossip[i], at);
 	if ((ping->extensions & BUS_EXT_HOSTNAME) != 0) {
-		at = encode_name(EXT_TYPE_HOSTNAME, ping->hostname, at);
+		at = encode_name(EXT_TYPE_HOSTNAME, ping->hostname, sizeof(ping->hostname), at);
 		count++;
 	}
 	if ((ping->extensions & BUS_EXT_NODENAME) != 0) {
-		at = encode_name(EXT_TYPE_NODENAME, ping->nodename, at);
+		at = encode_name(EXT_TYPE_NODENAME, ping->nodename, sizeof(ping->nodename), at);
 		count++;
 	}
 	if ((ping->extensions & BUS_EXT_ZONE) != 0) {
-		at = encode_name(EXT_TYPE_ZONE, ping->zone, at);
+		at = encode_name(EXT_TYPE_ZONE, ping->zone, sizeof(ping->zone), at);
 		count++;
 	}
 	if (ping->service.ip[0] != '\0') {
-		at = encode_name(EXT_TYPE_SERVICE_IP, ping->service.ip, at);
+		at = encode_name(EXT_TYPE_SERVICE_IP, ping->service.ip, sizeof(ping->service.ip),
+				 at);
 		count++;
 	}
 	if (ping->service.name[0] != '\0') {
-		at = encode_name(EXT_TYPE_SERVICE_NAME, ping->service.name, at);
+		at = encode_name(EXT_TYPE_SERVICE_NAME, ping->service.name,
+				 sizeof(ping->service.name), at);
 		count++;
 	}
 	if ((ping->extensions & BUS_EXT_KEYS) != 0) {
