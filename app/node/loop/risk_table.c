@@ -736,7 +736,7 @@ const struct risk risk_table[] = {
 	 "Restore its replicas, or lower the number with CONFIG SET min-replicas-to-write."},
 	{"slots_unassigned", RISK_CRITICAL, slots_unassigned, CLUSTER, 0, "PollisSlotsUnassigned", 60,
 	 "Slots have no owner",
-	 "Run redis-cli --cluster create for a new cluster, or else redis-cli --cluster fix."},
+	 "Run pollis-cluster create for a new cluster, or else redis-cli --cluster fix."},
 	{"keys_hidden", RISK_CRITICAL, keys_hidden, CLUSTER, 0, "PollisKeysHidden", 60,
 	 "A primary has keys in slots of another shard, where clients do not find them",
 	 "On this node, MIGRATE each slot's keys to its owner, or delete outdated ones with CLUSTER "

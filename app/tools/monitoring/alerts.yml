@@ -102,7 +102,7 @@ groups:
         labels: {severity: critical, risk: slots_unassigned}
         annotations:
           summary: >-
-            Slots have no owner. Run redis-cli --cluster create for a new cluster, or else redis-cli
+            Slots have no owner. Run pollis-cluster create for a new cluster, or else redis-cli
             --cluster fix.
 
       - alert: PollisKeysHidden
