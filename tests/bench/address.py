@@ -135,7 +135,7 @@ class Prober(failover_probe.Punctual):
         is_for_all = next(self.turns) % PUBLISH_AGAIN_TURNS == 0
         messages = {client: next(numbers) for client in self.clients if client.kind == "subscribed" and (is_for_all or client not in self.awaited)}
         primary.send(*((self.verb, client.label, n) for client, n in messages.items()))
-        self.awaited = {client: n for client, n in messages.items() if primary.receive() == 1} | self.awaited
+        self.awaited = {client: n for client, n in messages.items() if primary.receive() > 0} | self.awaited
 
     def turn(self) -> None:
         try:
