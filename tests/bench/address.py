@@ -65,6 +65,7 @@ WRITE_S, PUBLISH_S, LOOK_S = 0.001, 0.002, 0.6
 PUBLISH_AGAIN_TURNS = 10
 CLIENTS, CONNECTIONS = (1, 50), 4000  # of one run of valkey-benchmark
 SERVER = "server"
+ROAMING = ("go-redis", "subscribed")  # in a cluster it connects again to any node, and not to the address
 
 
 class Library(NamedTuple):
@@ -173,7 +174,7 @@ def started(commands: Commands, settings: Settings, kinds: Sequence[str] = KINDS
         clients = {}
         for name, argv in commands.items():
             url = settings.url if LIBRARIES[name].by_url else ""
-            for kind in kinds:
+            for kind in (kind for kind in kinds if not settings.cluster or (name, kind) != ROAMING):
                 client = clients[name, kind] = Writer(programs, f"{TAG}{name}-{kind}", argv, settings._replace(kind=kind, url=url))
             wait_until(client.version, client.describe, START_S)  # all starts at once would cause a failover
         yield clients

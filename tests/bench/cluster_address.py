@@ -3,7 +3,8 @@
 The cluster has three shards on taps, and the first one fails. Pollis has a shard timeout of 100 ms,
 and Valkey a node timeout of 500 ms. Each library has its defaults, and one address of that shard and
 of each other. The faults, the four clients and their gaps are those of scripts/bench address. The
-subscribers use SSUBSCRIBE, because libraries send SUBSCRIBE to any node. The parts are:
+subscribers use SSUBSCRIBE, because libraries send SUBSCRIBE to any node. go-redis has none,
+because it renews SSUBSCRIBE at any node too. The parts are:
 
   async, sync  with addresses. A library's median may exceed the server's by 200 ms, ioredis's by 400
   own          the asynchronous cluster without addresses. Clients hang, so each fault has new ones

@@ -19,6 +19,6 @@ def test_each_part_is_measured():
     output = done.stdout + done.stderr
     tables = {title: rows for title, *rows in map(str.splitlines, done.stdout.split("\n\n"))}
     for part in ("async", "sync"):
-        assert re.findall(r"^(\S+)(?: +\d+){6}$", "\n".join(tables.get(f"{part}, freeze", [])), re.M) == [*NAMES], output
+        assert re.findall(r"^(\S+)(?: +\d+){5,6}$", "\n".join(tables.get(f"{part}, freeze", [])), re.M) == [*NAMES], output
     assert {"own, freeze", "valkey, freeze"} <= set(tables), output
     assert re.search(r"^(ok|NOT MET): ", done.stdout, re.M) and "with sync-replication" not in done.stdout, output
