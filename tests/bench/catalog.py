@@ -48,5 +48,5 @@ BENCHMARKS = {
 
 
 def listing() -> str:
-    rows = (f"  {name:16}{benchmark.summary}" for name, benchmark in BENCHMARKS.items())
+    rows = (f"  {name:17}{benchmark.summary}" for name, benchmark in BENCHMARKS.items())
     return "\n".join(("NAME is a table of --only, or one of these benchmarks, each with its own --help:", *rows))
