@@ -235,10 +235,12 @@ overrides_include(const struct rewriting *r, const struct directive *row)
 	       entry->included_digest != config_digest(r->config, row);
 }
 
-/* Returns whether a start would give the directive another value if the file had no line for it. */
+/* Returns whether the next start needs a line to give the directive its present value. */
 static bool
 needs_line(const struct rewriting *r, const struct directive *row)
 {
+	if (row->flags & ONE_START)
+		return false;
 	if (overrides_include(r, row))
 		return true;
 	if (strcmp(row->name, "protected-mode") == 0 && config_lacks_protected_mode(r->config))

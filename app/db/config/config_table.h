@@ -56,6 +56,8 @@ enum config_flag {
 	PERCENT = 128,  /* a size may be given as 10%, which is stored as -10 */
 	OR_ZERO = 256,  /* 0 switches it off, and is valid although it is below min */
 	PASSWORD = 512, /* passwords.h */
+	/* Its value is made for one start, so CONFIG REWRITE never appends it. */
+	ONE_START = 1024,
 };
 
 #define ALIASES_MAX 2

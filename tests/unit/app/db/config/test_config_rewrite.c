@@ -50,6 +50,9 @@ START_TEST(comments_and_order_stay_and_values_change_in_place)
 		/* The default needs no line. */
 		{"", "port", "6379", ""},
 		{"", "port", "7000", SIGNED "port 7000\n"},
+		/* A container draws it anew, and release 0.5.0 does not know it. */
+		{"", "probe-password", "drawn", ""},
+		{"probe-password mine\n", "probe-password", "mine", "probe-password \"mine\"\n"},
 		/* Signed once. */
 		{SIGNED "hz 10\n", "port", "7000", SIGNED "hz 10\nport 7000\n"},
 		{"# mine\n\nport 1\n# end\n", "port", "7000", "# mine\n\nport 7000\n# end\n"},
@@ -80,6 +83,13 @@ START_TEST(comments_and_order_stay_and_values_change_in_place)
 	}
 }
 END_TEST
+
+/* Returns a file in which a rewrite keeps the directive. Only one needs a line there. */
+static const char *
+file_for(const char *name)
+{
+	return strcmp(name, "probe-password") == 0 ? "probe-password old\n" : "";
+}
 
 /* Some value other than the default that the directive takes; false: there is none. */
 static bool
@@ -135,10 +145,11 @@ START_TEST(every_changed_directive_survives_a_rewrite)
 	for (size_t at = 0; (at = config_next(&config, SPAN("*"), at, &name, value)) != 0; count++)
 		changed += change(&config, name, value);
 	ck_assert_uint_gt(changed + 15, count); /* but for those that are refused */
-	size_t size = config_rewrite(&config, "", 0, NULL, 0);
+	const char *old = file_for("probe-password");
+	size_t size = config_rewrite(&config, old, strlen(old), NULL, 0);
 	char *text = malloc(size + 1);
 	ck_assert_ptr_nonnull(text);
-	ck_assert_uint_eq(config_rewrite(&config, "", 0, text, size), size);
+	ck_assert_uint_eq(config_rewrite(&config, old, strlen(old), text, size), size);
 	text[size] = '\0';
 	struct config read = parsed(text);
 	for (size_t at = 0, next; (next = config_next(&config, SPAN("*"), at, &name, value)) != 0;
@@ -187,7 +198,7 @@ START_TEST(a_rewrite_keeps_each_value_that_a_directive_takes)
 		struct config config = parsed("");
 		if (config_set(&config, row->name, values[i % COUNT(values)], true, error) ==
 		    CONFIG_OK) {
-			struct config read = parsed(rewritten(&config, "", text));
+			struct config read = parsed(rewritten(&config, file_for(row->name), text));
 			config_show(&config, row, value);
 			config_show(&read, row, again);
 			bool is_text = row->kind >= KIND_TEXT && row->kind <= KIND_PRIMARY &&
