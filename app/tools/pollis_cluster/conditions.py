@@ -133,7 +133,7 @@ def pair_risks(source: Shard, target: Shard) -> Iterator[str]:
 
 
 def memory_risks(target: Shard, arriving: float) -> Iterator[str]:
-    used = target.primary.number("used_memory") - target.primary.number("mem_not_counted_for_evict")
+    used = target.primary.counted_memory
     for node in target.nodes:
         for name in "maxmemory", "mem_capacity":
             if arriving and 0 < node.number(name) * MEMORY_SHARE_MAX < used + arriving:

@@ -6,12 +6,14 @@ import contextlib
 from collections.abc import Iterator, Mapping, Sequence
 from dataclasses import dataclass
 
-from pollis_backup.report import Failure, ranges_of, slots_text
+from pollis_backup.report import Failure, keys_text, ranges_of, refuse, slots_text
+from pollis_backup.shards import parse_info
 from pollis_cluster import conditions
 from pollis_cluster.conditions import REDIS, VALKEY
 from pollis_cluster.job import Job, NotYet, Pace, Working
 from pollis_cluster.node import Node, Refused, Silent, each, pairs
 from pollis_cluster.survey import Shard
+from pollis_cluster.weights import sampled_weights
 from pollis_tool import decode, size
 
 BATCH_SLOTS_MAX = 1024
@@ -19,6 +21,7 @@ BATCH_BYTES_MAX = 512 << 20
 SLOT_COST = 1024  # bytes that an empty slot counts for in the progress
 ATTEMPTS_MAX = 5  # for one batch
 ENDED = {"success", "failed", "cancelled", "completed", "canceled"}
+SHORT_OF_MEMORY = "Give it more memory. With --force, the repeated command accepts the shortage that its plan names."
 
 
 @dataclass
@@ -31,8 +34,16 @@ class Move:
 
 @dataclass
 class Migration:
-    is_running: bool
+    state: str
     message: str
+
+    @property
+    def is_running(self) -> bool:
+        return self.state not in ENDED
+
+    @property
+    def is_handing_over(self) -> bool:
+        return self.state.startswith("failover-")
 
 
 def migrations(node: Node) -> list[Migration]:
@@ -40,7 +51,7 @@ def migrations(node: Node) -> list[Migration]:
     known = conditions.protocols(node)
     records = node.ask("CLUSTER", "GETSLOTMIGRATIONS", kind=list) if VALKEY in known else []
     records += node.ask("CLUSTER", "MIGRATION", "STATUS", "ALL", kind=list) if REDIS in known else []
-    return [Migration(decode(fields["state"]).lstrip("+") not in ENDED, decode(fields.get("message") or fields.get("last_error") or b""))
+    return [Migration(decode(fields["state"]).lstrip("+"), decode(fields.get("message") or fields.get("last_error") or b""))
             for fields in map(pairs, records)]
 
 
@@ -67,6 +78,10 @@ def libraries(node: Node) -> dict[bytes, bytes]:
     return {fields["library_name"]: fields["library_code"] for fields in map(pairs, node.ask("FUNCTION", "LIST", "WITHCODE", kind=list))}
 
 
+def evictions(node: Node) -> int:
+    return int(parse_info(node.ask("INFO", "stats")).get("evicted_keys", 0))
+
+
 class Mover:
     """weights has the estimated bytes of each slot that moves."""
 
@@ -76,6 +91,8 @@ class Mover:
         self.done, self.pace = 0.0, Pace()
         self.attempts: collections.Counter[frozenset[int]] = collections.Counter()
         self.last_driver: Node | None = None
+        self.full: set[Node] = set()  # the planned targets whose shortage of memory the operator has accepted
+        self.watched: tuple[Node, int] | None = None  # the last batch's target, and its evictions before that
 
     def bytes_of(self, slots: frozenset[int]) -> float:
         return sum(self.weights[slot] for slot in slots)
@@ -98,7 +115,12 @@ class Mover:
             yield from (f"{move.source} and {move.target} have different functions in the library {decode(name)}"
                         for name in ours if theirs.get(name, ours[name]) != ours[name])
         for target in {move.target.primary: move.target for move in self.moves}.values():
-            yield from conditions.memory_risks(target, arriving[target.primary])
+            shortages = list(conditions.memory_risks(target, arriving[target.primary]))
+            if not shortages and arriving[target.primary] and evictions(target.primary) > target.primary.number("evicted_keys"):
+                shortages = [f"{target} is evicting keys already, and would evict more"]
+            if shortages:
+                self.full.add(target.primary)
+            yield from shortages
 
     def steps(self) -> list[str]:
         return [f"Move {slots_text(move.slots)}, about {size(int(self.bytes_of(move.slots)))}, from {move.source} to {move.target}" for move in self.moves]
@@ -112,9 +134,29 @@ class Mover:
                 self.job.until(self.await_batch, look=False)
 
     def await_batch(self) -> None:
-        """Asks only one node. If that has failed, the next look at all nodes finds out what has become of the batch."""
+        """Asks only its two nodes. If one has failed, the next look at all nodes finds out what has become of the batch."""
         with contextlib.suppress(Silent):
+            self.stop_at_evictions()
             need_no_migration([self.last_driver] if self.last_driver else [], self.status())
+
+    def stop_at_evictions(self) -> None:
+        """The estimates can be wrong. A cancellation during the handover can lose writes. Only Pollis refuses one that comes just too late."""
+        if not self.watched:
+            return
+        target, before = self.watched
+        if target.error or (count := evictions(target) - before) <= 0:
+            return
+        if self.last_driver and self.last_driver.server[0] == target.server[0] == "Pollis":
+            with contextlib.suppress(Refused, Silent):
+                if not any(record.is_handing_over for record in migrations(self.last_driver)):
+                    self.last_driver.ask("CLUSTER", "CANCELSLOTMIGRATIONS")
+        refuse([f"{target} has evicted {keys_text(count)} while slots moved to it"], SHORT_OF_MEMORY)
+
+    def check_room(self, source: Shard, target: Shard, batch: frozenset[int]) -> None:
+        """Both the target and the slots may have grown since the plan."""
+        arriving = max(self.bytes_of(batch), sum(sampled_weights(source.primary, batch).values()))
+        refuse(list(conditions.memory_risks(target, arriving)), SHORT_OF_MEMORY)
+        self.watched = target.primary, evictions(target.primary)
 
     def status(self) -> str:
         return f"Moving slots: {self.pace.text(self.done, self.total)}"
@@ -123,6 +165,7 @@ class Mover:
         """Returns False when all slots have arrived, and all members know that."""
         cluster = self.job.cluster
         source, target = cluster.shard_of(move.source.nodes), cluster.shard_of(move.target.nodes)
+        self.stop_at_evictions()
         need_no_migration([shard.primary for shard in cluster.shards() if not shard.primary.error], self.status())
         conditions.need_calm(cluster, [target] + [source] * bool(move.slots - target.slots), self.job.args.force)
         left = move.slots - target.slots
@@ -135,6 +178,9 @@ class Mover:
         if self.attempts[batch] >= ATTEMPTS_MAX:
             reasons = [f"{node}: {records[0].message}" for node in (source.primary, target.primary) if (records := migrations(node)) and records[0].message]
             raise Failure("\n".join([f"{slots_text(batch)} did not move from {source} to {target} in {ATTEMPTS_MAX} attempts", *reasons]))
+        self.watched = None
+        if move.target.primary not in self.full:
+            self.check_room(source, target, batch)
         for node in keep_roles if batch == source.slots else ():
             if not node.error:
                 node.ask("CONFIG", "SET", "cluster-allow-replica-migration", "no")

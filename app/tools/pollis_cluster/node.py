@@ -225,6 +225,11 @@ class Node:
         return any(key_counts(self.info).values())
 
     @property
+    def counted_memory(self) -> int:
+        """What it compares with maxmemory."""
+        return self.number("used_memory") - self.number("mem_not_counted_for_evict")
+
+    @property
     def server(self) -> tuple[str, str]:
         """Such as ("Valkey", "9.1.0")."""
         return next(((name.title(), self.info[f"{name}_version"]) for name in ("pollis", "valkey", "redis") if f"{name}_version" in self.info), ("", ""))

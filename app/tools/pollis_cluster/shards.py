@@ -1,7 +1,7 @@
 """The commands add-shard, remove-shard, rebalance and move."""
 from __future__ import annotations
 
-from collections.abc import Mapping, Sequence
+from collections.abc import Sequence
 
 from pollis_backup.report import Failure
 from pollis_cluster import balance, conditions, joining, leaving, weights
@@ -14,9 +14,11 @@ from pollis_cluster.survey import Shard
 from pollis_tool import counted
 
 
-def mover_for(job: Job, shards: Sequence[Shard], transfers: Sequence[balance.Transfer], sampled: Mapping[int, float] | None = None) -> Mover:
-    even = {slot: weight for source in {transfer.source for transfer in transfers} for slot, weight in weights.even_weights(shards[source].primary).items()}
-    return Mover(job, [Move(shards[source], shards[target], slots) for source, target, slots in transfers], sampled or even)
+def mover_for(job: Job, shards: Sequence[Shard], transfers: Sequence[balance.Transfer], parts: Sequence[tuple[dict[int, float], float]] = ()) -> Mover:
+    """parts are the results of weights.measure(), if the plan has needed them already."""
+    parts = parts or each({shards[transfer.source].primary for transfer in transfers}, weights.measure)
+    sizes = {slot: weight for part in parts for slot, weight in weights.with_missed(*part).items()}
+    return Mover(job, [Move(shards[source], shards[target], slots) for source, target, slots in transfers], sizes)
 
 
 def check_new_shard(job: Job, nodes: list[Node]) -> None:
@@ -113,14 +115,14 @@ def rebalance(job: Job) -> str:
     await_calm(job)
     shards = cluster.serving()
     job.notes += [f"{shard} has no slots, and gets none. Make it a shard with add-shard" for shard in cluster.shards() if not shard.slots]
-    slots, sampled = [shard.slots for shard in shards], None
-    if job.args.by == "memory":
-        parts = each((shard.primary for shard in shards), weights.measure)
+    slots = [shard.slots for shard in shards]
+    parts = each((shard.primary for shard in shards), weights.measure) if job.args.by == "memory" else []
+    if parts:
         sampled = {slot: weight for part, _ in parts for slot, weight in part.items()}
         transfers = balance.by_memory(slots, sampled, [load for _, load in parts])
     else:
         transfers = balance.by_slots(slots)
-    return run_moves(job, mover_for(job, shards, transfers, sampled), f"the {job.args.by} of {counted(len(shards), 'shard')} cannot be more even")
+    return run_moves(job, mover_for(job, shards, transfers, parts), f"the {job.args.by} of {counted(len(shards), 'shard')} cannot be more even")
 
 
 def move(job: Job) -> str:

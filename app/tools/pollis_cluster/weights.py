@@ -2,11 +2,13 @@
 from __future__ import annotations
 
 import collections
+from collections.abc import Iterable
 
 from pollis_backup.shards import key_counts
 from pollis_cluster.node import Node
 
-SAMPLES = 8  # keys of each slot and database
+SAMPLES_MIN, SAMPLES_MAX = 8, 1024  # keys of each slot and database
+SAMPLES_SHARED = 16384  # among the slots, in proportion to their keys
 BASELINE_MAX = 16 << 20  # what a server counts as its dataset without any key
 OVERHEAD_MAX = 1.5  # by which the dataset may exceed the MEMORY USAGE of its keys
 
@@ -15,19 +17,18 @@ def dataset(node: Node) -> int:
     return node.number("used_memory_dataset") if node.has_keys else 0
 
 
-def even_weights(primary: Node) -> dict[int, float]:
-    slots = primary.slots
-    return dict.fromkeys(slots, dataset(primary) / max(len(slots), 1))
+def sample_size(in_slot: int, in_database: int) -> int:
+    return min(max(SAMPLES_SHARED * in_slot // max(in_database, 1), SAMPLES_MIN), SAMPLES_MAX)
 
 
-def sampled_weights(primary: Node) -> dict[int, float]:
+def sampled_weights(primary: Node, slots: Iterable[int]) -> dict[int, float]:
     """Multiplies a slot's number of keys by the mean size of some of them. A key that has just gone counts for nothing."""
-    weights = dict.fromkeys(sorted(primary.slots), 0.0)
-    for database in key_counts(primary.info):
+    weights = dict.fromkeys(sorted(slots), 0.0)
+    for database, total in key_counts(primary.info).items():
         select = ("SELECT", str(database))
         _, *counts = primary.ask_all([select, *(("CLUSTER", "COUNTKEYSINSLOT", str(slot)) for slot in weights)])
         filled = {slot: int(count[1:]) for slot, count in zip(weights, counts) if count.startswith(b":") and count != b":0"}
-        _, *samples = primary.ask_all([select, *(("CLUSTER", "GETKEYSINSLOT", str(slot), str(SAMPLES)) for slot in filled)])
+        _, *samples = primary.ask_all([select, *(("CLUSTER", "GETKEYSINSLOT", str(slot), str(sample_size(count, total))) for slot, count in filled.items())])
         keys = [(slot, key) for slot, sample in zip(filled, samples) if isinstance(sample, list) for key in sample]
         _, *usages = primary.ask_all([select, *(("MEMORY", "USAGE", key) for _, key in keys)])
         sizes = collections.defaultdict(list)
@@ -43,6 +44,12 @@ def sampled_weights(primary: Node) -> dict[int, float]:
 
 def measure(primary: Node) -> tuple[dict[int, float], float]:
     """Returns the bytes of each slot, and of the shard. Those are more if the samples have missed large keys."""
-    weights, counted = sampled_weights(primary), dataset(primary) - BASELINE_MAX
+    weights, counted = sampled_weights(primary, primary.slots), dataset(primary) - BASELINE_MAX
     factor = min(max(counted / (sum(weights.values()) or 1), 1), OVERHEAD_MAX)
     return {slot: weight * factor for slot, weight in weights.items()}, max(sum(weights.values()) * factor, counted)
+
+
+def with_missed(weights: dict[int, float], load: float) -> dict[int, float]:
+    """Spreads the bytes that the samples have missed over the slots that have keys."""
+    total = sum(weights.values())
+    return {slot: weight * load / total for slot, weight in weights.items()} if total else weights

@@ -1,0 +1,80 @@
+"""pollis-cluster refuses what would lose keys or lock somebody out."""
+import os
+import signal
+
+import pytest
+
+from lab import wait_until
+from lab.managed import Managed, slot_of, start_tool
+from lab.resp import Connection, fields
+
+CACHE = ("--maxmemory", "100mb", "--maxmemory-policy", "allkeys-lru")
+LOW, HIGH = "b", "a"  # tags in the first and in the second of two shards
+
+
+def store(lab, who, tag, megabytes, name="key"):
+    with Connection(lab.address(who)) as node:
+        for number in range(megabytes * 10):
+            node.call("SET", f"{{{tag}}}{name}{number}", b"x" * 100_000)
+
+
+def evicted(lab, who):
+    return int(fields(lab.text(who, "INFO", "stats"))["evicted_keys"])
+
+
+@pytest.mark.long
+def test_a_heavy_slot_moves_only_where_it_fits():
+    with Managed(2, 0, *CACHE) as lab:
+        seed, other = lab.endpoints(1, 2)
+        lab.run("create", seed, other, "--force")
+        store(lab, 1, LOW, 55)
+        store(lab, 2, HIGH, 55)
+        move = ("move", seed, slot_of(LOW), "--to", other)
+        for words in move, ("remove-shard", seed, other):
+            assert "its maxmemory is 100.0 MB" in lab.refuses(*words)
+        lab.run("move", seed, 0, "--to", other)
+        assert [lab.ask(who, "DBSIZE") for who in (1, 2)] == [550, 550]
+
+        store(lab, 2, HIGH, 60, "more")  # a full cache evicts anyway
+        assert evicted(lab, 2) and "Warning" in lab.run(*move, "--force")
+        assert lab.ask(1, "DBSIZE") == 0
+
+
+@pytest.mark.long
+def test_a_move_stops_if_its_target_fills_after_the_plan():
+    """--force accepts only what the plan has named. The heavy slot is in the last of several batches."""
+    with Managed(2, 0, *CACHE) as lab:
+        seed, other = lab.endpoints(1, 2)
+        lab.run("create", seed, other, "--force")
+        store(lab, 1, LOW, 55)
+        with start_tool("move", seed, f"{slot_of(LOW)}-8191", "--to", other, "--force", password=Connection.password) as tool:
+            assert tool.stdout.readline() == "Plan:\n"
+            os.kill(tool.pid, signal.SIGSTOP)
+            try:
+                store(lab, 2, HIGH, 55)
+            finally:
+                os.kill(tool.pid, signal.SIGCONT)
+            assert "its maxmemory is 100.0 MB" in tool.stdout.read() and tool.wait() == 1
+        assert [lab.ask(who, "DBSIZE") for who in (1, 2)] == [550, 550]
+
+
+@pytest.mark.long
+def test_a_move_stops_when_its_target_evicts():
+    """The target's memory is short only for a moment, so no estimate can show it."""
+    with Managed(2, 0, *CACHE) as lab:
+        seed, other = lab.endpoints(1, 2)
+        lab.run("create", seed, other, "--force")
+        store(lab, 2, HIGH, 10)
+        move = ("move", seed, "1-8191", "--to", other)
+        with start_tool(*move, password=Connection.password) as tool:
+            try:
+                wait_until(lambda: lab.ask(1, "CLUSTER", "GETSLOTMIGRATIONS"), "the first batch has begun", 60)
+                os.kill(tool.pid, signal.SIGSTOP)
+                store(lab, 2, HIGH, 110)
+                lab.ask(2, "CONFIG", "SET", "maxmemory", "200mb")
+            finally:
+                os.kill(tool.pid, signal.SIGCONT)
+            assert f"{other} has evicted" in tool.stdout.read() and tool.wait() == 1
+        assert lab.settled(1, 2)[1][0] > 1
+        lab.run(*move)
+        assert lab.shards(1, 2)[1][0] == 1
