@@ -34,6 +34,10 @@ def proofs(rules: list[bytes]) -> frozenset[bytes]:
     return frozenset(rule for rule in rules if rule.startswith(b"#") or rule == b"nopass")
 
 
+def is_open(rules: list[bytes]) -> bool:
+    return b"on" in rules and b"nopass" in rules
+
+
 def essence(rules: list[bytes] | None, with_commands: bool) -> object:
     """Different servers describe the same rights to commands in different words."""
     if rules is None:
@@ -75,9 +79,34 @@ class Accounts:
         return (differing(self.users, other.users, self.node.server == other.node.server),
                 [name for name in LOGIN_DIRECTIVES if self.logins.get(name) != other.logins.get(name)])
 
+    @property
+    def login(self) -> tuple[bytes, bytes]:
+        """The user and the password that it sends to its primary. In a replica set, requirepass stands in for masterauth."""
+        user, password = self.logins.get("masteruser", b""), self.logins.get("masterauth", b"")
+        if self.node.in_set and not user and not password:
+            password = self.logins.get("requirepass", b"")
+        return user if password else b"", password
+
+    def admits(self, login: tuple[bytes, bytes]) -> bool:
+        """A password without a user is an error if the default user needs none."""
+        user, password = login
+        rules = self.users.get(user or DEFAULT, [])
+        if is_open(rules):
+            return bool(user or not password)
+        return b"on" in rules and hash_rule(os.fsdecode(password)) in rules
+
+    def check_keeps_passwords(self, other: Accounts) -> None:
+        if opened := [name for name, rules in other.users.items() if not is_open(rules) and is_open(self.users.get(name, []))]:
+            raise Failure(f"{other.node} would lose its password, because these users need none on {self.node}: {user_names(opened)}. "
+                          f"Give them one on {self.node}, or name another node first")
+        if other.admits(other.login) and other.login[1] and not self.admits(self.login):
+            raise Failure(f"{other.node} would get the masteruser and masterauth of {self.node}, with which no replica can log in. Correct them on {self.node}")
+
     def plan_copy(self, node: Node) -> list[str]:
-        """Fails if the node cannot take these users."""
-        users, directives = self.lacking_in(Accounts.of(node))
+        """Fails if the node cannot take these users, or would lose a password."""
+        other = Accounts.of(node)
+        self.check_keeps_passwords(other)
+        users, directives = self.lacking_in(other)
         given, deleted = ([name for name in users if (name in self.users) == is_given] for is_given in (True, False))
         for name in given:
             try_rules(node, name, [b"reset", *self.users[name]])

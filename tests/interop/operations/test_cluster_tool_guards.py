@@ -5,7 +5,7 @@ import signal
 import pytest
 
 from lab import wait_until
-from lab.managed import Managed, slot_of, start_tool
+from lab.managed import PASSWORD, Managed, slot_of, start_tool
 from lab.resp import Connection, fields
 
 CACHE = ("--maxmemory", "100mb", "--maxmemory-policy", "allkeys-lru")
@@ -78,3 +78,25 @@ def test_a_move_stops_when_its_target_evicts():
         assert lab.settled(1, 2)[1][0] > 1
         lab.run(*move)
         assert lab.shards(1, 2)[1][0] == 1
+
+
+@pytest.mark.long
+def test_no_node_loses_its_password_to_a_copy():
+    def strip_first(*directives):
+        lab.ask(1, "CONFIG", "SET", *(word for name in directives for word in (name, "")))
+
+    def refusal(*words):
+        before = [lab.ask(who, "ACL", "LIST") + lab.ask(who, "CONFIG", "GET", "masterauth") for who in (2, 3)]
+        text = lab.run(*words, "--force", status=1)
+        assert before == [lab.ask(who, "ACL", "LIST") + lab.ask(who, "CONFIG", "GET", "masterauth") for who in (2, 3)]
+        return text
+
+    with Managed(3, 0, "--protected-mode", "no") as lab:
+        for words in ("create", *lab.endpoints(1, 2, 3)), ("copy-users", lab.endpoint(1)):
+            with Connection(lab.address(1)) as first:
+                strip_first("masterauth")
+                assert "no replica can log in" in refusal(*words)
+                strip_first("requirepass")
+                assert "would lose its password" in refusal(*words)
+                first.call("CONFIG", "SET", "requirepass", PASSWORD, "masterauth", PASSWORD)
+            lab.run(*words)
