@@ -34,6 +34,11 @@ def proofs(rules: list[bytes]) -> frozenset[bytes]:
     return frozenset(rule for rule in rules if rule.startswith(b"#") or rule == b"nopass")
 
 
+def proofs_in_order(rules: list[bytes]) -> list[bytes]:
+    """All servers list the newest password last."""
+    return [rule for rule in rules if rule in proofs(rules)]
+
+
 def is_open(rules: list[bytes]) -> bool:
     return b"on" in rules and b"nopass" in rules
 

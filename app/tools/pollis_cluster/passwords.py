@@ -7,7 +7,7 @@ from __future__ import annotations
 import os
 
 from pollis_backup.report import Failure
-from pollis_cluster.acl import DEFAULT, Accounts, hash_rule, proofs, read_users
+from pollis_cluster.acl import DEFAULT, Accounts, hash_rule, proofs, proofs_in_order, read_users
 from pollis_cluster.job import Job
 from pollis_cluster.node import Node, names
 from pollis_cluster.rollout import Rollout, new_password
@@ -35,7 +35,8 @@ class Change:
         return proofs(self.accounts[node].users[self.name])
 
     def add(self, node: Node) -> None:
-        node.ask("ACL", "SETUSER", self.name, self.proof)
+        """A password that the user has already is removed and added in one step, which makes it the newest."""
+        node.ask("ACL", "SETUSER", self.name, self.proof, b"!" + self.proof[1:], self.proof)
         if self.proof not in proofs(read_users(node).get(self.name, [])):
             raise Failure(f"{node}: it does not show the new password")
 
@@ -79,6 +80,9 @@ def remove_old_passwords(job: Job) -> str:
     rollout.need_all("A node that returns with the old password could not log in to the others. Start it, or remove it from the cluster.")
     if lacking := [node for node in rollout.nodes if change.proof not in change.proofs_at(node)]:
         raise Failure(f"this is no password of {job.args.name} on {names(lacking)}. Run add-password with it first")
+    if newer := [node for node in rollout.nodes if proofs_in_order(change.accounts[node].users[change.name])[-1] != change.proof]:
+        raise Failure(f"this is an old password: {job.args.name} has a newer one on {names(newer)}, which would be removed. "
+                      "Give the new password. To return to this one, run add-password with it first")
     rollout.announce([f"Remove all other passwords of {job.args.name} from {counted(len(rollout.nodes), 'node')}. Open connections stay"])
     change.switch_logins()
     rollout.need_all("No password was removed.")

@@ -5,7 +5,7 @@ import os
 from collections.abc import Iterator
 
 from pollis_backup.report import Failure
-from pollis_cluster.acl import DEFAULT, PROBE_USER, Accounts, essence, hash_rule, proofs, read_users, try_rules
+from pollis_cluster.acl import DEFAULT, PROBE_USER, Accounts, essence, hash_rule, proofs, proofs_in_order, read_users, try_rules
 from pollis_cluster.job import Job
 from pollis_cluster.node import Node
 from pollis_cluster.rollout import Rollout, new_password
@@ -30,12 +30,12 @@ def dependents(job: Job, name: bytes, accounts: dict[Node, Accounts]) -> Iterato
         yield f"replicas log in as {decode(name)}, and could be locked out"
 
 
-def kept_proofs(name: bytes, accounts: dict[Node, Accounts]) -> frozenset[bytes]:
+def kept_proofs(name: bytes, accounts: dict[Node, Accounts]) -> list[bytes]:
     found = {proofs(account.users[name]): node for node, account in accounts.items() if name in account.users}
     if len(found) > 1:
         first, second, *_ = found.values()
         raise Failure(f"{first} and {second} have different passwords for {decode(name)}. Use --with-password, or copy-users")
-    return next(iter(found), frozenset())
+    return next((proofs_in_order(accounts[node].users[name]) for node in found.values()), [])
 
 
 def set_user(job: Job) -> str:
@@ -51,7 +51,7 @@ def set_user(job: Job) -> str:
         raise Failure(f"replicas log in as {job.args.name}, so change its password with add-password")
     job.object_to(dependents(job, name, accounts))
     states_proofs = bool(proofs(given)) or b"resetpass" in given
-    secrets = [hash_rule(password)] if password else [] if states_proofs else sorted(kept_proofs(name, accounts))
+    secrets = [hash_rule(password)] if password else [] if states_proofs else kept_proofs(name, accounts)
     rules = [b"reset", b"on", *given, *secrets]
     if not proofs(rules):
         job.notes.append(f"{job.args.name} has no password, so only a certificate can log in as it. --with-password sets one")

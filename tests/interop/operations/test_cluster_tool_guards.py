@@ -100,3 +100,22 @@ def test_no_node_loses_its_password_to_a_copy():
                 assert "would lose its password" in refusal(*words)
                 first.call("CONFIG", "SET", "requirepass", PASSWORD, "masterauth", PASSWORD)
             lab.run(*words)
+
+
+@pytest.mark.long
+@pytest.mark.parametrize("version", ["redis-7.0", "valkey-9.1"])
+def test_only_the_newest_password_may_stay(version):
+    with Managed(1, 1, version=version) as lab:
+        seed = lab.endpoint(1)
+        lab.run("create", *lab.endpoints(1, "r1"), "--force")
+        lab.run("add-password", seed, new="the-second")
+        assert "an old password" in lab.refuses("remove-old-passwords", seed, "--force", new=PASSWORD)
+        lab.run("set-user", seed, "team", "+ping", "--with-password", new="team-one")
+        for old, new in ("team-one", "team-two"), ("team-two", "team-one"):
+            lab.run("add-password", seed, "team", new=new)
+            lab.run("set-user", seed, "team", "+ping", "+echo")
+            assert "an old password" in lab.refuses("remove-old-passwords", seed, "team", new=old)
+        lab.run("remove-old-passwords", seed, "team", new="team-one")
+        for command in "add-password", "remove-old-passwords":
+            lab.run(command, seed, new=PASSWORD)
+        assert all(lab.config(who)["masterauth"] == PASSWORD for who in (1, "r1"))
