@@ -1,9 +1,11 @@
 """The command set."""
 from __future__ import annotations
 
+import os
 import re
 
 from pollis_backup.report import Failure
+from pollis_cluster.acl import DEFAULT, LOGIN_DIRECTIVES, Accounts, hash_rule, proofs
 from pollis_cluster.job import Job
 from pollis_cluster.joining import check_address_is_free
 from pollis_cluster.node import Node, Refused, service_addresses
@@ -12,6 +14,7 @@ from pollis_tool import counted, decode
 
 SECRETS = {"requirepass", "masterauth", "primaryauth", "tls-key-file-pass", "tls-client-key-file-pass"}
 OWN = re.compile(r"(cluster|replica|slave)-announce-(ip|hostname|human-nodename|client-ipv[46])|bind-source-addr")
+ALIASES = {"primaryauth": "masterauth", "primaryuser": "masteruser"}
 NUMERIC = ("timeout", "maxclients", "tcp-keepalive", "slowlog-max-len")  # all servers have these
 
 
@@ -56,6 +59,31 @@ def choose_nodes(job: Job, rollout: Rollout, directives: dict[str, str]) -> None
             raise Failure(f"each node needs its own {name}. Use CONFIG SET")
 
 
+def with_logins(account: Accounts, logins: dict[str, bytes]) -> Accounts:
+    """requirepass replaces the passwords of the default user, unless it has that value already."""
+    users = dict(account.users)
+    if (password := logins.get("requirepass")) not in (None, account.logins.get("requirepass")):
+        rights = [rule for rule in users[DEFAULT] if rule not in proofs(users[DEFAULT])]
+        users[DEFAULT] = [*rights, hash_rule(os.fsdecode(password)) if password else b"nopass"]
+    return Accounts(account.node, users, account.logins | logins)
+
+
+def check_logins(before: dict[Node, Accounts], chosen: list[Node], logins: dict[str, bytes]) -> None:
+    """Any member may come to follow any other. A login that fails already may be changed."""
+    if not any(node.is_member_kind or node.number("connected_slaves") for node in before):
+        return
+    after = {node: with_logins(account, logins) if node in chosen else account for node, account in before.items()}
+    nodes = [node for node in before if node.is_member_kind or node.number("connected_slaves") or node.info.get("role") == "slave"]
+    for old, new in {(before[node].login, after[node].login) for node in nodes}:
+        for node in nodes:
+            is_admitted = after[node].admits(new)
+            if is_admitted and new[0] and new[0] != old[0]:
+                is_admitted = node.ask("ACL", "DRYRUN", new[0], "PSYNC", "?", "-1") == "+OK"
+            if before[node].admits(old) and not is_admitted:
+                raise Failure(f"replicas could no longer log in to {node}. To change the password, use add-password and then remove-old-passwords. "
+                              "Otherwise set the directives of the login together")
+
+
 def shown(name: str, value: str) -> str:
     return "the new password" if name in SECRETS and value else f'"{value}"'
 
@@ -67,8 +95,13 @@ def set_directives(job: Job) -> str:
     if directives.get("requirepass") and job.args.user in (None, "default"):
         job.cluster.logins.append((None, directives["requirepass"]))
     rollout = Rollout(job)
+    logins = {own: os.fsencode(value) for name, value in directives.items() if (own := ALIASES.get(name, name)) in LOGIN_DIRECTIVES}
+    accounts = rollout.check(Accounts.of) if logins else {}
+    if "requirepass" in logins:
+        rollout.need_all("A node that returns with the old password could not log in to the others. Start it, or remove it from the cluster.")
     choose_nodes(job, rollout, directives)
     rollout.check(lambda node: try_directives(node, directives))
+    check_logins(accounts, rollout.nodes, logins)
     rollout.announce([f"Set {name} to {shown(name, value)} on {counted(len(rollout.nodes), 'node')}" for name, value in directives.items()])
 
     def change(node: Node) -> tuple[bytes | None, ...]:

@@ -47,7 +47,7 @@ def set_user(job: Job) -> str:
         job.cluster.logins.append((job.args.user, password))
     rollout = Rollout(job)
     accounts = rollout.check(Accounts.of)
-    if password and any(copies_as(account) == name and account.logins.get("masterauth") for account in accounts.values()):
+    if password and any(copies_as(account) == name and account.login[1] for account in accounts.values()):
         raise Failure(f"replicas log in as {job.args.name}, so change its password with add-password")
     job.object_to(dependents(job, name, accounts))
     states_proofs = bool(proofs(given)) or b"resetpass" in given

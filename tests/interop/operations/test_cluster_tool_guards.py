@@ -119,3 +119,20 @@ def test_only_the_newest_password_may_stay(version):
         for command in "add-password", "remove-old-passwords":
             lab.run(command, seed, new=PASSWORD)
         assert all(lab.config(who)["masterauth"] == PASSWORD for who in (1, "r1"))
+
+
+@pytest.mark.long
+def test_no_directive_locks_the_replicas_out():
+    with Managed(2) as lab:
+        seed = lab.endpoint(1)
+        lab.run("create", *lab.endpoints(1, 2), "--replicas", 1, "--force")
+        lab.run("set-user", seed, "copier", "+psync", "+replconf", "+ping", "+cluster|myid", "--with-password", new="the-second")
+        lab.run("set-user", seed, "reader", "+get", "--with-password", new="the-second")
+        for words in (["requirepass", "-"], ["requirepass", ""], ["masterauth", "-"], ["primaryauth", ""], ["masteruser", "copier"],
+                      ["masteruser", "reader", "masterauth", "-"]):
+            assert "use add-password" in lab.refuses("set", seed, *words, "--force", new="the-second")
+        lab.run("set", seed, "requirepass", "-", "masterauth", "-", new="the-second")
+        Connection.password = "the-second"
+        lab.run("set", seed, "masteruser", "copier")
+        assert lab.ask(1, "CLIENT", "KILL", "TYPE", "replica") == 1
+        wait_until(lambda: "user=copier" in lab.text(1, "CLIENT", "LIST", "TYPE", "replica"), "the replica logs in again")
