@@ -3,6 +3,7 @@ from __future__ import annotations
 
 import os
 import re
+from collections.abc import Iterator
 
 from pollis_backup.report import Failure
 from pollis_cluster.acl import DEFAULT, LOGIN_DIRECTIVES, Accounts, hash_rule, proofs
@@ -10,11 +11,14 @@ from pollis_cluster.job import Job
 from pollis_cluster.joining import check_address_is_free
 from pollis_cluster.node import Node, Refused, service_addresses
 from pollis_cluster.rollout import Rollout, new_password
-from pollis_tool import counted, decode
+from pollis_tool import counted, decode, size
 
 SECRETS = {"requirepass", "masterauth", "primaryauth", "tls-key-file-pass", "tls-client-key-file-pass"}
 OWN = re.compile(r"(cluster|replica|slave)-announce-(ip|hostname|human-nodename|client-ipv[46])|bind-source-addr")
 ALIASES = {"primaryauth": "masterauth", "primaryuser": "masteruser"}
+UNITS = {"": 1, "b": 1, "k": 10 ** 3, "kb": 1 << 10, "m": 10 ** 6, "mb": 1 << 20, "g": 10 ** 9, "gb": 1 << 30}
+CLIENT_MEMORY_MIN = 1 << 20  # idle clients may have no buffers
+EXCESS_MAX = 1.1  # of maxmemory, on a node that is simply full
 NUMERIC = ("timeout", "maxclients", "tcp-keepalive", "slowlog-max-len")  # all servers have these
 
 
@@ -84,6 +88,25 @@ def check_logins(before: dict[Node, Accounts], chosen: list[Node], logins: dict[
                               "Otherwise set the directives of the login together")
 
 
+def amount(value: str) -> int:
+    """Returns 0 for anything but a number with an optional unit."""
+    match = re.fullmatch(r"(\d+)([kmg]?b?)", value.lower())
+    return int(match[1]) * UNITS[match[2]] if match else 0
+
+
+def limit_risks(node: Node, directives: dict[str, str]) -> Iterator[str]:
+    """A full cache is at its limit or slightly above, so a limit that does not fall is no risk."""
+    used, present = node.counted_memory, node.number("maxmemory")
+    limit = amount(directives["maxmemory"]) if "maxmemory" in directives else present
+    begins_to_evict = node.info.get("maxmemory_policy") == "noeviction" != directives.get("maxmemory-policy", "noeviction").lower()
+    if 0 < limit < used and (not present or limit < present or (begins_to_evict and limit * EXCESS_MAX < used)):
+        yield f"{node} uses {size(used)}, so a maxmemory of {size(limit)} makes it evict keys or refuse writes"
+    if 0 < (limit := amount(directives.get("maxmemory-clients", ""))) < (used := max(node.number("mem_clients_normal"), CLIENT_MEMORY_MIN)):
+        yield f"the clients of {node} need about {size(used)}, so a maxmemory-clients of {size(limit)} disconnects them"
+    if 0 < (limit := amount(directives.get("maxclients", ""))) <= (used := node.number("connected_clients")):
+        yield f"{node} has {counted(used, 'client')}, so a maxclients of {limit} refuses new ones"
+
+
 def shown(name: str, value: str) -> str:
     return "the new password" if name in SECRETS and value else f'"{value}"'
 
@@ -102,6 +125,7 @@ def set_directives(job: Job) -> str:
     choose_nodes(job, rollout, directives)
     rollout.check(lambda node: try_directives(node, directives))
     check_logins(accounts, rollout.nodes, logins)
+    job.object_to(risk for node in rollout.nodes for risk in limit_risks(node, directives))
     rollout.announce([f"Set {name} to {shown(name, value)} on {counted(len(rollout.nodes), 'node')}" for name, value in directives.items()])
 
     def change(node: Node) -> tuple[bytes | None, ...]:

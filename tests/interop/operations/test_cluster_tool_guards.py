@@ -136,3 +136,18 @@ def test_no_directive_locks_the_replicas_out():
         lab.run("set", seed, "masteruser", "copier")
         assert lab.ask(1, "CLIENT", "KILL", "TYPE", "replica") == 1
         wait_until(lambda: "user=copier" in lab.text(1, "CLIENT", "LIST", "TYPE", "replica"), "the replica logs in again")
+
+
+@pytest.mark.long
+def test_a_limit_below_the_usage_needs_force():
+    with Managed(1, 0, *CACHE) as lab:
+        seed = lab.endpoint(1)
+        lab.run("create", seed, "--force")
+        store(lab, 1, LOW, 110)
+        for words in ("maxmemory", 4), ("maxmemory", "50MB"), ("maxclients", 1), ("maxmemory-clients", 4):
+            assert "use --force" in lab.refuses("set", seed, *words)
+        lab.run("set", seed, "maxmemory", "100mb", "maxmemory-policy", "noeviction")
+        lab.run("set", seed, "maxmemory", "50mb", "--force")
+        assert "use --force" in lab.refuses("set", seed, "maxmemory-policy", "allkeys-lru")
+        lab.run("set", seed, "maxmemory-policy", "allkeys-lru", "maxmemory", 0)
+        assert lab.ask(1, "DBSIZE") > 700
