@@ -1,10 +1,13 @@
 """The commands add-replica, remove-replica and replace."""
 from __future__ import annotations
 
+import contextlib
+import hashlib
+
 from pollis_backup.report import Failure
 from pollis_cluster import conditions, joining, leaving
 from pollis_cluster.job import Job, NotYet
-from pollis_cluster.node import Node, each, endpoint, resolve
+from pollis_cluster.node import Node, Refused, each, endpoint, resolve
 from pollis_cluster.placement import crowding
 from pollis_cluster.survey import Cluster, Shard
 from pollis_cluster.weights import dataset
@@ -68,17 +71,18 @@ def add_replica(job: Job) -> str:
 
 
 def check_can_spare(job: Job, shard: Shard, old: Node) -> None:
-    left = sum(node.is_in_sync for node in shard.replicas if node is not old)
+    """If old is the primary, a replica takes its place."""
+    left = sum(node.is_in_sync for node in shard.replicas if node is not old) - (old is shard.primary)
     if shard.primary.error:
         raise Failure(f"{shard.primary.error}\n{old} may have the last copy of its keys")
     if old.error or not shard.slots:
         return
     needed = max(int(shard.primary.setting("min-replicas-to-write") or 0),
                  max(int(shard.primary.setting("min-sync-replicas") or 0), 1) if shard.is_synchronous else 0)
-    if left < needed:
-        raise Failure(f"without {old}, {shard} would have too few replicas to take writes. Add another first, or use replace")
-    if not left:
-        job.object_to([f"{old} is the last replica of {shard}"])
+    if max(left, 0) < needed:
+        raise Failure(f"without {old}, {shard} would have too few replicas to take writes. Add another first, or replace it with an empty node")
+    if left <= 0:
+        job.object_to([f"without {old}, its shard would have no replica" if old is shard.primary else f"{old} is the last replica of {shard}"])
 
 
 def remove_replica(job: Job) -> str:
@@ -132,6 +136,8 @@ def set_list(job: Job, shard: Shard, old: Node | None, new: Node) -> str:
         raise Failure(f"{new} has the directive of the set {new.info['replica_set_name']}, not of {name}")
     running = {node.bus[:2] for node in [*shard.nodes, new] if not node.error} | set(resolve(job.args.new))
     stale = [entry for entry in listed if not running & set(resolve(entry))]
+    if any({new.bus[:2], *resolve(job.args.new)} & set(resolve(entry)) for entry in listed):
+        stale = []  # the new node has its entry, so any other is that of a member that is only down
     if stale[1:]:
         raise Failure(f"no running member has the addresses {' and '.join(stale)}. Change replica-set with the command set")
     own = next((entry for entry in new.setting("replica-set").split()[1:] if set(resolve(entry)) & set(resolve(job.args.new))), None)
@@ -146,6 +152,18 @@ def change_lists(job: Job, nodes: list[Node], listing: str) -> None:
     job.until(lambda: each(nodes, change), look=False)
 
 
+def mark_of(old: Node) -> str:
+    """A script in the new node's cache tells a repeated command that the node has joined in place of old. It is never run."""
+    return f"return 'pollis-cluster: replaces {old.id}'"
+
+
+def has_mark(new: Node, old: Node) -> bool:
+    try:
+        return bool(new.ask("SCRIPT", "EXISTS", hashlib.sha1(mark_of(old).encode()).hexdigest(), kind=list) == [b":1"])
+    except Refused:
+        return False
+
+
 def replace(job: Job) -> str:
     cluster = job.enter_cluster(also_a_set=True)
     (new,) = cluster.invite([job.args.new])
@@ -153,11 +171,18 @@ def replace(job: Job) -> str:
     cluster.leaving = {old.id} if old else set()
     shard = await_primary(job, shard_to_repair(job, old, new).nodes)
     outfit = prepare(job, shard, new, without=old)
+    is_known = bool(old and any(old.id in node.view for node in cluster.members.values()))
+    if old and old in shard.nodes and new in shard.nodes and not old.error and not has_mark(new, old):
+        check_can_spare(job, shard, old)
+        job.notes.append(f"{new} is in this shard already, so the shard will have one node fewer")
     listing = set_list(job, shard, old, new) if new.in_set else ""
     steps = [*outfit.steps, *[f"Set replica-set to {listing}"] * bool(listing), f"Add {new} to the shard of {shard}, and wait for its sync"]
     if old:
         steps += [f"Let a replica take over from {old}"] * (old is shard.primary) + [f"Make all members forget {old}"] + [f"Reset {old}"] * (not old.error)
     job.announce(steps)
+    if old and not old.error and new not in shard.nodes:
+        with contextlib.suppress(Refused):
+            new.ask("SCRIPT", "LOAD", mark_of(old))
     outfit.apply()
     if listing:
         change_lists(job, [node for node in dict.fromkeys([*shard.nodes, new]) if not node.error], listing)
@@ -170,4 +195,7 @@ def replace(job: Job) -> str:
         leaving.linger(job, [old] if not old.error and old.id in cluster.members else [])
         remark = leaving.dismiss(job, [old])
     job.until(lambda: conditions.need_copies(cluster.shard_of([new]), [node for node in cluster.staying() if not node.error]))
-    return f"{new} has replaced {old or job.args.old} in the shard of {cluster.shard_of([new])}.{remark}"
+    if not is_known:
+        return (f"No member has the address or ID {job.args.old}. It has been removed already, or the name is wrong. "
+                f"{new} is in the shard of {cluster.shard_of([new])}.{remark}")
+    return f"{new} has replaced {old} in the shard of {cluster.shard_of([new])}.{remark}"

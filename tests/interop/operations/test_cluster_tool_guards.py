@@ -151,3 +151,33 @@ def test_a_limit_below_the_usage_needs_force():
         assert "use --force" in lab.refuses("set", seed, "maxmemory-policy", "allkeys-lru")
         lab.run("set", seed, "maxmemory-policy", "allkeys-lru", "maxmemory", 0)
         assert lab.ask(1, "DBSIZE") > 700
+
+
+@pytest.mark.long
+@pytest.mark.parametrize("options, reason", [((), "use --force"), (("--sync-replication", "yes"), "too few replicas")], ids=["asynchronous", "synchronous"])
+def test_replace_does_not_take_the_only_other_copy(options, reason):
+    with Managed(2, 0, *options) as lab:
+        first, second = lab.endpoints(1, 2)
+        lab.run("create", first, second, "--replicas", 1, "--force")
+        for old, new in (first, second), (second, first):
+            assert reason in lab.refuses("replace", new, old, new, "--linger", 0)
+        text = lab.run("replace", first, "0123456789", second)
+        assert "No member has the address or ID 0123456789" in text and "has replaced" not in text
+        assert lab.shards(1, 2) == {1: (16384, {2})}
+
+
+@pytest.mark.long
+def test_an_interrupted_replace_of_a_lone_primary_needs_no_force():
+    with Managed(3) as lab:
+        lab.run("create", *lab.endpoints(1, 2), "--force")
+        words = ("replace", *lab.endpoints(1, 2, 3))
+        store(lab, 2, HIGH, 1)
+        with Connection(lab.address(2)), start_tool(*words, "--linger", 600, password=Connection.password) as tool:
+            try:
+                wait_until(lambda: lab.shards(1, 2, 3).get(3) == (8192, {2}), "the new node leads", 60, tolerate=(AssertionError,))
+                assert tool.poll() is None
+            finally:
+                tool.kill()
+        assert "has replaced" in lab.run(*words, "--linger", 0)
+        assert "removed already" in lab.run(*words)
+        assert lab.shards(1, 3)[3] == (8192, set()) and lab.ask(3, "DBSIZE") == 10
