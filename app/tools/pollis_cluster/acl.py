@@ -100,6 +100,16 @@ class Accounts:
             return bool(user or not password)
         return b"on" in rules and hash_rule(os.fsdecode(password)) in rules
 
+    def would_revert(self, logins: dict[str, bytes]) -> bool:
+        """Whether a restart may undo these saved directives, because POLLIS_PASSWORD sets both passwords. No server tells if it is set."""
+        changes = any(logins.get(name, self.logins.get(name)) != self.logins.get(name) for name in ("requirepass", "masterauth"))
+        return changes and bool(self.logins.get("requirepass")) and not self.node.args.no_save and self.node.is_in_container()
+
+    def check_can_save(self, logins: dict[str, bytes]) -> None:
+        if self.would_revert(logins) and not self.node.args.force:
+            raise Failure(f"{self.node} runs in a container, whose POLLIS_PASSWORD would bring the old password back at its next start. "
+                          "Set that variable to the new password, and restart the container first. If it has no such variable, use --force")
+
     def check_keeps_passwords(self, other: Accounts) -> None:
         if opened := [name for name, rules in other.users.items() if not is_open(rules) and is_open(self.users.get(name, []))]:
             raise Failure(f"{other.node} would lose its password, because these users need none on {self.node}: {user_names(opened)}. "
@@ -112,6 +122,7 @@ class Accounts:
         other = Accounts.of(node)
         self.check_keeps_passwords(other)
         users, directives = self.lacking_in(other)
+        other.check_can_save(self.logins)
         given, deleted = ([name for name in users if (name in self.users) == is_given] for is_given in (True, False))
         for name in given:
             try_rules(node, name, [b"reset", *self.users[name]])

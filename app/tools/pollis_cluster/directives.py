@@ -125,6 +125,8 @@ def set_directives(job: Job) -> str:
     choose_nodes(job, rollout, directives)
     rollout.check(lambda node: try_directives(node, directives))
     check_logins(accounts, rollout.nodes, logins)
+    if logins:
+        rollout.check(lambda node: accounts[node].check_can_save(logins))
     job.object_to(risk for node in rollout.nodes for risk in limit_risks(node, directives))
     rollout.announce([f"Set {name} to {shown(name, value)} on {counted(len(rollout.nodes), 'node')}" for name, value in directives.items()])
 

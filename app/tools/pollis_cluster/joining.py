@@ -73,6 +73,8 @@ class Outfit:
         self.steps = [step for node in nodes for step in self.accounts.plan_copy(node)]
         for node in nodes:
             job.notes += differences(model, node)
+            if job.args.force and Accounts.of(node).would_revert(self.accounts.logins):
+                job.notes.append(f"if the container of {node} has POLLIS_PASSWORD, its next start brings the old password back")
             if self.lacks_address(node):
                 if node.server[0] != "Pollis":
                     raise Failure(f"{node} runs {node.server[0]}, which cannot hold the service address of its shard")

@@ -176,6 +176,10 @@ class Node:
     def setting(self, name: str) -> str:
         return decode(self.config(name).get(name, b""))
 
+    def is_in_container(self) -> bool:
+        """Our image's entry script sets probe-password, and puts its variables and arguments behind the configuration file."""
+        return self.server[0] == "Pollis" and bool(self.setting("probe-password"))
+
     def save(self, users: bool = False, directives: bool = True) -> None:
         if self.args.no_save:
             return

@@ -71,7 +71,9 @@ def add_password(job: Job) -> str:
     rollout.save(users=True, directives=False)
     rollout.need_all("Give the new password to no application yet.")
     change.switch_logins()
-    return rollout.finish("The new password is valid") + " Give it to your applications, and then run remove-old-passwords."
+    has_variable = change.name == DEFAULT and rollout.has_containers
+    return (rollout.finish("The new password is valid") + " Give it to your applications, "
+            + "restart each container with it in POLLIS_PASSWORD, " * has_variable + "and then run remove-old-passwords.")
 
 
 def remove_old_passwords(job: Job) -> str:
@@ -83,6 +85,8 @@ def remove_old_passwords(job: Job) -> str:
     if newer := [node for node in rollout.nodes if proofs_in_order(change.accounts[node].users[change.name])[-1] != change.proof]:
         raise Failure(f"this is an old password: {job.args.name} has a newer one on {names(newer)}, which would be removed. "
                       "Give the new password. To return to this one, run add-password with it first")
+    if change.name == DEFAULT:
+        rollout.check(lambda node: change.accounts[node].check_can_save({"requirepass": os.fsencode(change.password)}))
     rollout.announce([f"Remove all other passwords of {job.args.name} from {counted(len(rollout.nodes), 'node')}. Open connections stay"])
     change.switch_logins()
     rollout.need_all("No password was removed.")

@@ -43,6 +43,7 @@ class Rollout:
         job.cluster.enter(job.args.members)
         self.nodes = list(job.cluster.members.values())
         self.missed: dict[Node, Failure] = {}
+        self.has_containers = False
         self.step(self.look, "Asking")
         if not self.nodes:
             self.need_all("No member answers.")
@@ -104,6 +105,7 @@ class Rollout:
 
     def save(self, users: bool = False, directives: bool = True) -> None:
         self.step(lambda node: node.save(users, directives), "Saving")
+        self.has_containers = any(self.step(Node.is_in_container, "Asking").values())
 
     def need_all(self, advice: str) -> None:
         refuse([f"missed {error}" for error in self.missed.values()], advice)
@@ -111,4 +113,5 @@ class Rollout:
     def finish(self, summary: str) -> str:
         total = len({*self.nodes, *self.missed})
         self.need_all(f"{total - len(self.missed)} of {counted(total, 'node')} are done.")
-        return f"{summary} on {counted(total, 'node')}" + (", not saved." if self.job.args.no_save else ", and saved.")
+        written = ", and in their files. At a container's next start, its variables and arguments override those." if self.has_containers else ", and saved."
+        return f"{summary} on {counted(total, 'node')}" + (", not saved." if self.job.args.no_save else written)

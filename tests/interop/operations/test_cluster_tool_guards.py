@@ -181,3 +181,43 @@ def test_an_interrupted_replace_of_a_lone_primary_needs_no_force():
         assert "has replaced" in lab.run(*words, "--linger", 0)
         assert "removed already" in lab.run(*words)
         assert lab.shards(1, 3)[3] == (8192, set()) and lab.ask(3, "DBSIZE") == 10
+
+
+class Containers(Managed):
+    """As in the image, a file with the value of POLLIS_PASSWORD is read last."""
+
+    variable = PASSWORD
+
+    def command(self, who):
+        generated = self.file(who).with_suffix(".container")
+        generated.write_text(f"requirepass {self.variable}\nmasterauth {self.variable}\nprobe-password drawn\n")
+        return [*super().command(who), "--include", str(generated)]
+
+
+@pytest.mark.long
+def test_a_restart_of_a_container_brings_no_old_password_back():
+    def restart(who):
+        lab.kill(who)
+        lab.start(who)
+        wait_until(lambda: any("master_link_status:up" in lab.text(node, "INFO", "replication") for node in (1, 2)), "the replica logs in", 60)
+
+    def restart_replica():
+        restart(next(who for who in (1, 2) if "role:slave" in lab.text(who, "INFO", "replication")))
+
+    with Containers(2) as lab:
+        seed = lab.endpoint(1)
+        lab.run("create", *lab.endpoints(1, 2), "--replicas", 1, "--force")
+        assert "POLLIS_PASSWORD" in lab.refuses("set", seed, "requirepass", "-", "masterauth", "-", new="the-second")
+        text = lab.run("add-password", seed, new="the-second")
+        assert "saved" not in text and "POLLIS_PASSWORD" in text
+        Connection.password = "the-second"
+        restart_replica()
+        assert "POLLIS_PASSWORD" in lab.refuses("remove-old-passwords", seed, new="the-second")
+
+        lab.variable = "the-second"
+        restart_replica()
+        assert lab.endpoint(2) not in lab.refuses("remove-old-passwords", seed, new="the-second")
+        restart(1)
+        lab.run("remove-old-passwords", seed, new="the-second")
+        restart_replica()
+        assert all(b"".join(lab.ask(who, "ACL", "LIST")).count(b"#") == 1 for who in (1, 2))
