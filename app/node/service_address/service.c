@@ -526,7 +526,7 @@ address_service_next_at(const struct address_service *s)
 {
 	bool reports = s->reports_wait || atomic_load(&s->shared.has_news);
 	uint64_t at_us = sooner(holder_next_at(&s->holder), tickles_next_at(s));
-	if (s->now_us < s->handover.answered_us + STANDING_QUIET_US)
+	if (s->handover.answered_us != 0 && s->now_us < s->handover.answered_us + STANDING_QUIET_US)
 		at_us = sooner(at_us, s->handover.answered_us + STANDING_QUIET_US);
 	return sooner(at_us, reports ? s->report_at_us : UINT64_MAX);
 }
