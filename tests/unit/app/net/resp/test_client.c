@@ -51,6 +51,12 @@ conn_consume(struct conn *c, uint32_t count)
 	conn.unread.len -= count;
 }
 
+bool
+conn_is_at_service(const struct conn *)
+{
+	return false;
+}
+
 struct address
 conn_local_address(const struct conn *c)
 {

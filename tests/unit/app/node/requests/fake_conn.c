@@ -332,6 +332,12 @@ conn_unacknowledged(const struct conn *conn)
 	return conn_queued(conn);
 }
 
+void
+conn_close(struct conn *, uint64_t)
+{
+	ck_abort_msg("only a client at a service address is closed in this way");
+}
+
 /* The fake node has no service address. */
 bool
 conn_is_at_service(const struct conn *)
