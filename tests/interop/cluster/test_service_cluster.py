@@ -1,5 +1,6 @@
 """The slot map names each shard's service address, which follows that shard's primary."""
 import contextlib
+import pathlib
 import signal
 import time
 
@@ -247,3 +248,13 @@ def test_a_stock_winner_is_named_by_its_own_address():
         lab.await_map(*SERVICES)
         assert lab.serving() == 2
         assert "extension" not in lab.log("r1").lower()
+
+
+def test_the_control_lcore_sleeps_with_and_without_an_address():
+    def sleeps(who):
+        pid = lab.processes[who].pid
+        return int(pathlib.Path(f"/proc/{pid}/task/{pid}/status").read_text().split("\nvoluntary_ctxt_switches:")[1].split()[0])
+
+    with ServiceCluster(named=[0]) as lab:
+        before = {who: sleeps(who) for who in lab.everybody()}
+        wait_until(lambda: all(sleeps(who) > count + 50 for who, count in before.items()), "each has slept many times", WAIT_S)
