@@ -40,11 +40,10 @@ def alert_rules(_: str) -> Iterator[str]:
 
 
 def manual_rows(_: str) -> Iterator[str]:
-    yield from ("", "| Risk | Severity | Problem | Remedy | Alert |", "|---|---|---|---|---|")
+    yield from ("", "| Risk | Severity | Problem |", "|---|---|---|")
     for name, risk in RISKS.items():
         lasts = f", for {risk.grace_s} s" if risk.grace_s else ""
-        after = f", after {risk.alert_after_s // 60} min" if risk.alert_after_s else ""
-        yield f"| `{name}` | {risk.severity} | {risk.problem}{lasts}. | {risk.remedy} | `{risk.alert}`{after} |"
+        yield f"| `{name}` | {risk.severity} | {risk.problem}{lasts}. |"
     yield ""
 
 
