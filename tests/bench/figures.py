@@ -273,6 +273,13 @@ def incident(text: str) -> Section:
                                           names, bars))
 
 
+def memory(text: str) -> Section:
+    rows_of(r"^worst: ", text)
+    rows = rows_of(r"^\d+ keys: pollis (\S+) bytes per key +\S+ (\S+)$", text)
+    ours, theirs = (sum(float(row[column]) for row in rows) / len(rows) for column in (1, 2))
+    return Section(headlines=[["Bytes of memory for each small key", f"{ours:.0f}", f"{peers(text)[0]}: {theirs:.0f}"]])
+
+
 def linked(last_line: str) -> Callable[[str], Section]:
     """The page only links to such a file, which is complete if it has this line."""
     def read(text: str) -> Section:
@@ -311,7 +318,7 @@ BENCHMARKS = {
     "loopback": Benchmark("loopback.txt", linked(r"(?s)^writes .*^Valkey: "),
                           "scripts/bench production --loopback --deployed --keys 1000000"),
     "aof": Benchmark("aof.txt", linked(r"^(ok|NOT MET): always"), "scripts/bench --only aof"),
-    "memory": Benchmark("memory.txt", linked(r"^worst: "), "scripts/bench memory --stock valkey-9.1"),
+    "memory": Benchmark("memory.txt", memory, "scripts/bench memory --stock valkey-9.1"),
     "lost-host": Benchmark("lost-host.txt", linked(r"^(ok|NOT MET): "),
                            "scripts/bench lost-host --rounds 3 --only valkey one pairs zone pauses etcd clients"),
     "failures": Benchmark("failures.txt", linked(r"^(ok|NOT MET): "), "scripts/bench failures"),
