@@ -303,11 +303,11 @@ run_keeper(void *of)
 
 /* The keeper resets the clients of a service address only when it hears the successor, and needs
  * the node's memory for that. Half of the crashes go without, so that the next fault can follow at
- * once. The successor's tickles must then suffice. */
+ * once. The successor's tickles must then suffice. Only replica sets have an address here. */
 static uint64_t
 memory_lasts_us(const struct host *host)
 {
-	if (host->node.address_service == nullptr || scheduler_random(2) == 0)
+	if (!replica_set_exists(&host->node.config->replica_set) || scheduler_random(2) == 0)
 		return 0;
 	return scheduler_random(2 * HOLDER_YIELD_US);
 }
