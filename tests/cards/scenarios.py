@@ -215,7 +215,7 @@ def failover(node: Node) -> None:
     primary, (replica, *voters) = (NODE_IP, PORT), [(OWN_IP, port) for port in (7001, 7002, 7003)]
     value = os.urandom(1 << 20)
     node.end("TERM")
-    node.guest.run("rm -f /tmp/nodes.conf")
+    node.guest.run("rm -f /tmp/nodes.conf* /tmp/dump.rdb*")  # of an earlier row in this guest
     node.start(shlex.join(options))
     node.answers()
     with Processes() as processes:
