@@ -123,7 +123,7 @@ def test_a_capture_keeps_to_its_filter_and_its_limits(tmp_path):
 
         with capturing(node.name, path, "--megabytes", "1") as tool:
             wait_until(lambda: talk() or tool.poll() == 0, "the file is full")
-            assert "stopped by --megabytes 1" in tool.stdout.read()
+            assert "stopped by --megabytes 1" in tool.stderr.read()
         assert packets(path) and 900_000 < path.stat().st_size <= 1 << 20
 
         with capturing(node.name, path, "--seconds", "1") as tool:
@@ -155,6 +155,30 @@ def test_a_reader_that_stops_or_dies_costs_only_its_own_packets(tmp_path):
         assert node.process.returncode == 0 and any(b"captured-key" in frame for frame in packets(path))
 
 
+def test_a_pipe_gets_only_packets_and_a_full_disk_only_whole_ones(tmp_path):
+    path = tmp_path / "packets"
+    with Node(memory=300) as node:
+        for target, limit in ("/dev/stdout", []), (path, ["prlimit", "--fsize=100000"]):
+            with subprocess.Popen([*limit, TOOL, "--file-prefix", node.name, "--megabytes", "1", target],
+                                  stdout=subprocess.PIPE, stderr=subprocess.PIPE) as tool:
+                assert tool.stderr.readline().startswith(b"capturing")
+                for _ in range(8):
+                    talk()
+                tool.send_signal(signal.SIGINT)
+                output, messages = tool.communicate(timeout=30)
+            if not limit:
+                path.write_bytes(output)
+            assert (b"File too large" if limit else b"captured to") in messages
+            assert packets(path) or limit  # the first write may already be too long
+
+
+def test_a_capture_ends_with_a_killed_node(tmp_path):
+    with Node(memory=300) as node, capturing(node.name, tmp_path / "packets") as tool:
+        talk()
+        node.process.kill()
+        assert tool.wait(8) != 0 and "the node has ended" in tool.stderr.read()
+
+
 def test_only_its_owner_can_read_a_file_that_existed(tmp_path):
     path = tmp_path / "packets"
     path.write_bytes(100000 * b"x")
@@ -174,6 +198,8 @@ def test_errors_name_their_cause_and_leave_no_file(tmp_path):
         assert str(node.process.pid) in refusal(node.name, path, "--pid", "1")
         assert "cannot attach to a node" in refusal(f"{node.name}-absent", path)
         assert "No such file" in refusal(node.name, tmp_path / "absent" / "packets")
+        (tmp_path / "link").symlink_to(path)
+        assert "is a link" in refusal(node.name, tmp_path / "link")
         with socket.socket(socket.AF_UNIX, socket.SOCK_SEQPACKET) as telemetry:
             telemetry.connect(f"/var/run/dpdk/{node.name}/dpdk_telemetry.v2")
             telemetry.recv(4096)
