@@ -585,7 +585,12 @@ await_last_write(pid_t pid, const struct footprint *own, int records)
 	int fd = node > 0 && !node_has_ended && thread_some_linger(node) ? open_pidfd(node) : -1;
 	if (fd < 0)
 		return 0;
-	bool hangs = !has_ended(fd, LEAVE_MS) && thread_some_linger(node) && is_ours(node);
+	if (!has_ended(fd, QUIET_MS))
+		log_notice(
+			"waiting for process %d, the previous node, whose last write is not over",
+			(int)node);
+	bool hangs =
+		!has_ended(fd, LEAVE_MS - QUIET_MS) && thread_some_linger(node) && is_ours(node);
 	close(fd);
 	return hangs ? node : 0;
 }
