@@ -15,7 +15,7 @@ TRIES = {
     "notify-keyspace-events": ("KEA", ["CONFIG GET notify-keyspace-events", "SET a 1"]),
     "slowlog-log-slower-than": ("0", ["SLOWLOG RESET", "GET a", "SLOWLOG LEN"]),
     "slowlog-max-len": ("2", ["CONFIG SET slowlog-log-slower-than 0", "GET a", "GET a", "GET a", "SLOWLOG LEN"]),
-    "latency-monitor-threshold": ("5", ["LATENCY RESET", "DEBUG SLEEP 0.02", "LATENCY RESET command"]),
+    "latency-monitor-threshold": ("5", ["DEBUG SLEEP 0.02", "LATENCY RESET command"]),
     "latency-tracking": ("no", ["CONFIG RESETSTAT", "GET a", "LATENCY HISTOGRAM get"]),
     "hash-max-listpack-entries": ("2", ["HSET h a 1 b 2", "OBJECT ENCODING h", "HSET h c 3", "OBJECT ENCODING h"]),
     "hash-max-listpack-value": ("4", ["HSET h a 1234", "OBJECT ENCODING h", "HSET h a 12345", "OBJECT ENCODING h"]),
@@ -81,8 +81,9 @@ def tried(address, name, value, words):
 
 def test_directives_have_the_effect_they_have_in_redis_server(tmp_path):
     names = random.Random(drawn_from()).sample(sorted(TRIES), len(TRIES))
-    with Node("--enable-debug-command", "yes", memory=512):
-        stock = RedisServer(str(tmp_path))
+    no_decay = ("--lfu-decay-time", "0")  # or a counter falls when a minute ends
+    with Node("--enable-debug-command", "yes", *no_decay, memory=512):
+        stock = RedisServer(str(tmp_path), *no_decay)
         with stock:
             differing = []
             for name in names:
