@@ -115,6 +115,7 @@ def test_the_manual_recovers_the_last_copy():
         is_clean(site, 1)
         site.wait(lambda: lab.ask(2, "SET", KEYS[0], "new"), "the target serves")
         assert lab.ask(2, "DBSIZE") == 1
+        site.wait(lambda: lab.info(1)["cluster_state"] == "ok", "the source serves")
         assert lab.ask(1, "DEL", STAYS) == 1
 
         count, copy = (line.replace("192.0.2.11", lab.endpoint(1)).replace("/var/lib/pollis/dump.rdb", lab.path(1, "rdb")).split()[1:]
