@@ -221,7 +221,7 @@ class Cluster:
         if self.cli_options:
             return self.cli(who, *arguments)
         try:
-            return str(self.ask(who, *arguments, seconds=60).decode())
+            return str(self.ask(who, *arguments, seconds=60).decode(errors="replace"))
         except (Down, Refusal):
             return ""
 
@@ -242,6 +242,10 @@ class Cluster:
         self.assign_slots(ranges)
         self.meet()
         primary_of = replicas or {}
+        # A node that learns a primary's first slot after it knows of replicas may migrate to that primary.
+        assigned = sum(last - first + 1 for ends in ranges.values() for first, last in zip(ends[::2], ends[1::2]))
+        for who in primary_of:
+            wait_until(lambda: self.info(who).get("cluster_slots_assigned") == str(assigned), f"{who} knows all slots", FORM_S)
         for who, primary in primary_of.items():
             self.replicate(primary, who)
         for who in primary_of:
