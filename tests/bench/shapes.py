@@ -1,4 +1,4 @@
-"""Compares the cost of many commands, sizes, saves and loads with Valkey 9.1 and Redis 8.8.
+"""Compares the cost of many commands, sizes, saves and loads with Valkey and Redis.
 
 A cost is the CPU time of all of the server's threads, for one request of a deep pipeline on a
 Unix socket. It includes the system calls for that socket.
@@ -23,9 +23,10 @@ from collections.abc import Callable, Iterator
 from bench.shape_inputs import NAMED, commands
 from bench.shape_list import COMMANDS, FILES, SIZES, File, Fill, Shape
 from bench.shape_work import FAMILIES, HELD_OUT
-from lab import check, stock
-from lab.measure.header import print_header, say_verdict
-from lab.measure.local import POLLIS, LocalServer, cpu_seconds, encode, servers
+from lab import check
+from lab.measure import programs
+from lab.measure.header import say_verdict
+from lab.measure.local import LocalServer, cpu_seconds, encode, servers
 from lab.resp import LocalConnection
 
 RATIO_MIN = 0.9
@@ -179,9 +180,7 @@ def main() -> int:
     parser.add_argument("--list", action="store_true", help="print the names of the shapes")
     parser.add_argument("--rounds", type=int, default=2, help="of each shape in a pass (2)")
     parser.add_argument("--passes", type=int, default=4, help="through the list (4)")
-    peers = parser.add_mutually_exclusive_group()
-    peers.add_argument("--ours-only", action="store_true", help="no peers, as for a profile")
-    peers.add_argument("--against", metavar="BINARY", help="another build of the node")
+    programs.add_options(parser)
     options = parser.parse_args()
     known: dict[str, Shape | File] = {shape.name: shape for shape in COMMANDS + SIZES + WORK + HELD_OUT}
     known |= {f"{verb}-{file.name}": file for file in FILES for verb in ("save", "load")}
@@ -193,11 +192,9 @@ def main() -> int:
     if options.list:
         print("\n".join(wanted))
         return 0
-    versions = () if options.ours_only or options.against else stock.CURRENT
-    builds = {"other": os.path.abspath(options.against)} if options.against else {}
-    print_header(*(stock.find(version).server for version in versions))
-    print(f"\n{'shape, ns':<28}", *(f"{name:>11}" for name in (POLLIS, *versions, *builds)), f"{'ratio':>6}")
-    with servers([POLLIS, *versions, *builds.values()]) as everyone:
+    chosen = programs.chosen(options)
+    print(f"\n{'shape, ns':<28}", *(f"{program.name:>11}" for program in chosen), f"{'ratio':>6}")
+    with servers(chosen) as everyone:
         passes = [measure_pass(everyone, wanted, options.rounds) for _ in range(options.passes)]
     ratios = {}
     for name, results in zip(wanted, zip(*passes)):
@@ -208,5 +205,5 @@ def main() -> int:
             ratios[name] = min(costs[1:]) / costs[0]
         print(f"{name:<28}", *(f"{cost:11.1f}" for cost in costs),
               f"{ratios[name]:6.2f}" if ratios else "")
-    judge = print_comparison if builds else print_verdict
+    judge = print_comparison if options.against else print_verdict
     return 0 if not ratios or judge(ratios) else 2

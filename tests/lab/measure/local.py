@@ -1,6 +1,6 @@
 """Servers on Unix sockets, and the CPU time that they use for a deep pipeline.
 
-    with servers(("pollis", "valkey-9.1")) as (ours, theirs):
+    with servers([OURS, peer("valkey-9.1")]) as (ours, theirs):
         seconds = ours.cost(encode([b"GET", b"key"] for _ in range(1000)))
 
 The thread that runs commands has one core. All other threads and the client share the other.
@@ -15,15 +15,14 @@ import time
 from collections.abc import Iterable, Iterator, Sequence
 from typing import Any
 
-from lab import stock
 from lab.expect import check, wait_until
+from lab.measure.programs import Program
 from lab.needs import Hugepages
 from lab.network import isolate, take_down_on_signals
 from lab.process import Processes
 from lab.resp import Down, LocalConnection, fields, request
-from lab.vhost import CLIENT_CORE, NODE, SERVER_CORE, node_command
+from lab.vhost import CLIENT_CORE, SERVER_CORE, node_command
 
-POLLIS = "pollis"
 MEMORY_MB = 1024
 PATIENCE_S = 120
 CPUCLOCK_SCHED = 2
@@ -32,6 +31,27 @@ LAST_REPLY = b"end of the pipeline\r\n"
 
 def encode(commands: Iterable[Sequence[bytes]]) -> bytes:
     return b"".join(map(request, commands))
+
+
+def pipeline(link: socket.socket, requests: bytes, name: str) -> None:
+    """Sends and receives at the same time. Replies are only searched for errors."""
+    unsent, tail = memoryview(requests + encode([(b"ECHO", LAST_REPLY[:-2])])), b"\r\n"
+    while not tail.endswith(LAST_REPLY):
+        readable, writable, _ = select.select([link], [link] if unsent else [], [], PATIENCE_S)
+        check(readable or writable, f"{name} answers")
+        if writable:
+            unsent = unsent[link.send(unsent[:1 << 20], socket.MSG_DONTWAIT):]
+        if readable:
+            received = link.recv(1 << 20)
+            check(received, f"{name} keeps the connection")
+            tail = tail[-len(LAST_REPLY):] + received
+            error = tail.find(b"\r\n-") if b"-" in tail else -1
+            check(error < 0, f"{name} answers {tail[error + 2:error + 200]!r}")
+
+
+def process_seconds(pid: int) -> float:
+    """The CPU time of all threads so far, with those that have ended."""
+    return time.clock_gettime(~pid << 3 | CPUCLOCK_SCHED)  # clock_getcpuclockid(3)
 
 
 def threads_of(pid: int) -> list[pathlib.Path]:
@@ -49,11 +69,9 @@ def cpu_seconds(thread: pathlib.Path) -> float:
 
 
 class LocalServer:
-    """name is a stock version, POLLIS, or the path of another build of the node."""
-
-    def __init__(self, processes: Processes, name: str) -> None:
-        self.processes, self.name = processes, name
-        self.is_node = name not in stock.VERSIONS
+    def __init__(self, processes: Processes, program: Program) -> None:
+        self.processes = processes
+        self.name, self.path, self.is_node = program
         self.folder = tempfile.mkdtemp(dir=processes.folder)
         self.start()
 
@@ -63,14 +81,13 @@ class LocalServer:
                    "--enable-debug-command", "yes"]
         label = os.path.basename(self.folder)
         if not self.is_node:
-            self.process = self.processes.serve(label, [stock.find(self.name).server, "--port", 0,
-                                                        "--save", "", *options])
+            self.process = self.processes.serve(label, [self.path, "--port", 0, "--save", "", *options])
             self.thread = pathlib.Path(f"/proc/{self.process.pid}/task/{self.process.pid}")
             os.sched_setaffinity(self.process.pid, {SERVER_CORE})
         else:
             self.process = self.processes.serve(label, node_command(
                 f"net_tap0,iface={label}", MEMORY_MB, "--idle-mode", "adaptive", *options,
-                program=NODE if self.name == POLLIS else self.name))
+                program=self.path))
             self.thread = data_lcore_of(self.process.pid)
         wait_until(self.connect, "the server accepts clients", tolerate=(Down,))
         wait_until(lambda: self.field("persistence", "loading") == 0, "the file is loaded",
@@ -101,25 +118,11 @@ class LocalServer:
                    "the thread that runs commands sleeps", PATIENCE_S, every=0.0002)
 
     def pipeline(self, requests: bytes) -> None:
-        """Sends and receives at the same time. Replies are only searched for errors."""
-        link, tail = self.link.socket, b"\r\n"
-        unsent = memoryview(requests + encode([(b"ECHO", LAST_REPLY[:-2])]))
-        while not tail.endswith(LAST_REPLY):
-            readable, writable, _ = select.select([link], [link] if unsent else [], [], PATIENCE_S)
-            check(readable or writable, f"{self.name} answers")
-            if writable:
-                unsent = unsent[link.send(unsent[:1 << 20], socket.MSG_DONTWAIT):]
-            if readable:
-                received = link.recv(1 << 20)
-                check(received, f"{self.name} keeps the connection")
-                tail = tail[-len(LAST_REPLY):] + received
-                error = tail.find(b"\r\n-") if b"-" in tail else -1
-                check(error < 0, f"{self.name} answers {tail[error + 2:error + 200]!r}")
+        pipeline(self.link.socket, requests, self.name)
 
     def seconds(self) -> float:
-        """The CPU time of all threads so far, with those that have ended."""
         self.await_sleep()
-        return time.clock_gettime(~self.process.pid << 3 | CPUCLOCK_SCHED)  # clock_getcpuclockid(3)
+        return process_seconds(self.process.pid)
 
     def cost(self, requests: bytes) -> float:
         """A data lcore's CPU time includes polling for the client, and its busy cycles include the
@@ -137,10 +140,10 @@ class LocalServer:
 
 
 @contextlib.contextmanager
-def servers(names: Sequence[str]) -> Iterator[list[LocalServer]]:
+def servers(programs: Sequence[Program]) -> Iterator[list[LocalServer]]:
     isolate()
     take_down_on_signals()
     os.sched_setaffinity(0, {CLIENT_CORE})
-    nodes = sum(name not in stock.VERSIONS for name in names)
+    nodes = sum(program.is_node for program in programs)
     with Hugepages(nodes * MEMORY_MB), Processes() as processes:
-        yield [LocalServer(processes, name) for name in names]
+        yield [LocalServer(processes, program) for program in programs]
