@@ -27,6 +27,7 @@ BENCHMARKS = {
     "instructions": Benchmark("instructions", "instructions per request, against the recorded counts", "count"),
     "interface": Benchmark("interface", "a node on a shared interface"),
     "job-rate": Benchmark("job_rate", "BullMQ's jobs per second on a replica set, beside Valkey", "release", "--all"),
+    "jobs": Benchmark("jobs", "the CPU time of whole jobs, such as a save, a full sync and a reshard", "node", "--all"),
     "latency": Benchmark("tail.cli", "the latency of GET beside pipelines and jobs", "release"),
     "lcores": Benchmark("lcores", "two data lcores against one"),
     "limits": Benchmark("limits", "latency and CPU use against fixed limits", "release", "--test"),

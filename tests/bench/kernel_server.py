@@ -35,6 +35,7 @@ class Server:
             "--repl-diskless-sync-delay", 0, *login, *self.options])
         self.link = self.connect()
         self.await_field("persistence", "loading", "0")
+        self.pids = [self.process.pid, *keeper.keepers_of(self.process.pid)]
         return self
 
     def connect(self) -> Connection:
@@ -52,6 +53,9 @@ class Server:
 
     def field(self, section: str, name: str) -> str | None:
         return fields(self.call("INFO", section)).get(name)
+
+    def number(self, section: str, name: str) -> int:
+        return int(fields(self.call("INFO", section))[name])
 
     def await_field(self, section: str, name: str, value: object) -> None:
         wait_until(lambda: self.field(section, name) == str(value), f"{self.program.name} has {name}:{value}", PATIENCE_S, every=POLL_S)
@@ -75,4 +79,4 @@ class Server:
         """The CPU time of all threads, of the children that have ended, and of a node's keeper."""
         stat = pathlib.Path(f"/proc/{self.process.pid}/stat").read_text().rpartition(")")[2].split()
         children = (int(stat[13]) + int(stat[14])) / os.sysconf("SC_CLK_TCK")
-        return children + sum(map(process_seconds, [self.process.pid, *keeper.keepers_of(self.process.pid)]))
+        return children + sum(map(process_seconds, self.pids))

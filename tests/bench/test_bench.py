@@ -171,6 +171,19 @@ def test_all_data_sets_are_measured_beside_both_peers():
 
 
 @pytest.mark.long
+def test_all_jobs_are_measured_beside_both_peers():
+    """Exit status 2 is a missed target, which is no failure here."""
+    for version in stock.CURRENT:
+        stock.find(version)
+    done = subprocess.run([f"{ROOT}/scripts/bench", "jobs", "--scale", "0.1"], env={**os.environ, "POLLIS_BUILD": BUILD},
+                          capture_output=True, text=True, check=False)
+    assert done.returncode in (0, 2), done.stdout + done.stderr
+    rows = [line.split()[1:] for line in done.stdout.partition("ratio\n")[2].partition("\n\n")[0].splitlines()]
+    assert [len(row) for row in rows] == [4] * 16 + [1, 2] and all(min(map(float, row)) > 0 for row in rows)
+    assert done.stdout.count("; wanted: ") == 4
+
+
+@pytest.mark.long
 @pytest.mark.parametrize("command, verdicts", [
     ("bench production --keys 100000 --seconds 0.1 --rounds 1", 3),
     ("bench production --keys 100000 --seconds 0.1 --rounds 1 --deployed --loopback", 0)])
