@@ -5,7 +5,7 @@ install_data('monitoring/alerts.yml', 'monitoring/info.lua', install_dir: data /
 install_data('monitoring/pollis-status', install_dir: data / 'pollis/monitoring', install_mode: 'rwxr-xr-x')
 install_symlink('pollis-status', install_dir: get_option('bindir'),
   pointing_to: get_option('prefix') / data / 'pollis/monitoring/pollis-status')
-foreach module : ['__init__', 'contents', 'files', 'loader', 'recover', 'relay', 'report', 'restore', 'save', 'serving', 'shards', 'snapshot', 'target', 'verify']
+foreach module : ['__init__', 'contents', 'files', 'keys', 'loader', 'recover', 'relay', 'report', 'restore', 'save', 'serving', 'shards', 'snapshot', 'target', 'verify']
   install_data('pollis_backup' / module + '.py', install_dir: data / 'pollis/pollis_backup')
 endforeach
 install_data('pollis_backup/pollis-backup', install_dir: data / 'pollis/pollis_backup', install_mode: 'rwxr-xr-x')

@@ -9,6 +9,7 @@
     contents.py     what a file holds, slot by slot
     verify.py       checks files without a cluster
     loader.py       a temporary node, which reads a file and sends its keys
+    keys.py         batches of key names
     relay.py        carries that node's connections to the primaries
     files.py        a backup's folder and manifest, and plain RDB files
     shards.py       finds the primaries and their slots

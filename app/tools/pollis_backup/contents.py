@@ -1,23 +1,21 @@
 """What a file holds, slot by slot. A restore learns from this what it will need, before it writes anything."""
 from __future__ import annotations
 
-import binascii
 import collections
 from dataclasses import dataclass, field
 from typing import NamedTuple
 
-from pollis_backup.files import RdbFile
-from pollis_backup.loader import Loader, load
+from pollis_backup.files import COMMON_VERSION, RdbFile, is_of_common_version
+from pollis_backup.keys import slot_of
+from pollis_backup.loader import Loader, Loaders
 from pollis_backup.report import Progress, keys_text
-from pollis_tool import SLOT_COUNT
 
-COMMON_VERSION = 10  # all targets read this RDB version
 SAMPLE_SIZE_MAX = 512 << 20
 INDEX_SIZE = 9  # the bytes for each key that MEMORY USAGE leaves out
 
 
 class Value(NamedTuple):
-    size: int  # of its DUMP
+    size: int  # see Loader.sizes()
     database: int
     key: bytes
 
@@ -45,36 +43,46 @@ class Contents:
         return set(self.largest) if self.file.is_plain or self.file.slots is None else self.largest.keys() & self.file.slots
 
 
-def slot_of(key: bytes) -> int:
-    tag, is_closed, _ = key.partition(b"{")[2].partition(b"}")
-    return binascii.crc_hqx(tag if tag and is_closed else key, 0) % SLOT_COUNT
-
-
 def count_keys(contents: Contents, loader: Loader, progress: Progress) -> None:
     counts, memory, largest = contents.key_counts, contents.memory, contents.largest
     seen, total = 0, sum(loader.key_counts.values())
     for database in loader.key_counts:
-        for batch in loader.measured_keys(database):
+        for keys in loader.keys(database):
             progress.show(f"Examining {contents.file.path.name}: {seen:,} of {keys_text(total)}")
-            seen += len(batch)
-            for key, (size, usage, version) in batch.items():
-                slot = slot_of(key)
-                counts[slot] += 1
-                memory[slot] += usage + INDEX_SIZE
+            seen += keys.count
+            usages, start = loader.usages(keys), 0
+            sizes = loader.sizes(database, keys, usages)
+            for slot, count in collections.Counter(keys.slots()).items():  # the keys of a slot come together
+                end = start + count
+                counts[slot] += count
+                memory[slot] += sum(usages[start:end]) + INDEX_SIZE * count
+                size = max(sizes[start:end])
                 if slot not in largest or size > largest[slot].size:
-                    largest[slot] = Value(size, database, key)
-                if version > COMMON_VERSION and size <= SAMPLE_SIZE_MAX:
-                    sample = contents.samples.setdefault(version, Sample(Value(size, database, key)))
-                    sample.value = min(sample.value, Value(size, database, key))
-                    sample.slots.add(slot)
+                    largest[slot] = Value(size, database, keys.names[sizes.index(size, start)])
+                start = end
 
 
-def examine(file: RdbFile, progress: Progress) -> Contents:
-    """Loads the file, which also shows damage, or that this machine has too little memory."""
-    with load(file.path, progress) as loader:
-        file.databases = sorted(loader.key_counts)
-        contents = Contents(file, loader.functions() is not None)
-        count_keys(contents, loader, progress)
-        for sample in contents.samples.values():
-            sample.payloads = loader.payloads(sample.value.database, sample.value.key)
+def find_samples(contents: Contents, loader: Loader) -> None:
+    for database in loader.key_counts:
+        for key, size, version in loader.newer_values(database):
+            if version > COMMON_VERSION and size <= SAMPLE_SIZE_MAX:
+                sample = contents.samples.setdefault(version, Sample(Value(size, database, key)))
+                sample.value = min(sample.value, Value(size, database, key))
+                sample.slots.add(slot_of(key))
+    for sample in contents.samples.values():
+        sample.payloads = loader.payloads(sample.value.database, sample.value.key)
+
+
+def examine(file: RdbFile, loader: Loader, progress: Progress) -> Contents:
+    """Loading the file has already shown any damage, and that this machine has enough memory."""
+    file.databases = sorted(loader.key_counts)
+    contents = Contents(file, loader.functions() is not None)
+    count_keys(contents, loader, progress)
+    if not is_of_common_version(file.path):
+        find_samples(contents, loader)
     return contents
+
+
+def examine_all(files: list[RdbFile], loaders: Loaders, progress: Progress) -> list[Contents]:
+    """The first file comes last, so that it is still loaded when the copying begins."""
+    return [examine(file, loaders.of(file), progress) for file in reversed(files)][::-1]

@@ -19,11 +19,13 @@ from pollis_tool import size
 
 MANIFEST = "manifest.json"
 FORMAT = 1
+COMMON_VERSION = 10  # all targets read this RDB version
 CHUNK = 1 << 20
 HEADER_MAX = 1024
 # The list of slots comes after the functions, and after the first keys of other data lcores.
 SLOT_LIST_WITHIN = 64 << 20
-SLOT_LIST = re.compile(rb"\xfa\x0bshard-slots.{1,5}?([0-9a-f]{40}) \d+((?: \d{1,5}-\d{1,5})*)", re.DOTALL)
+SLOT_LIST_NAME = b"\xfa\x0bshard-slots"
+SLOT_LIST = re.compile(SLOT_LIST_NAME + rb".{1,5}?([0-9a-f]{40}) \d+((?: \d{1,5}-\d{1,5})*)", re.DOTALL)
 # A snapshot ends with the byte 255 and, since RDB version 5, a checksum. redis-cli --rdb - adds the mark of a diskless sync.
 END = re.compile(rb"\xff(.{8})?([0-9a-f]{40})?\Z", re.DOTALL)
 END_SIZE_MAX = 49
@@ -53,6 +55,14 @@ def header_number(path: Path, name: str) -> int | None:
         return int.from_bytes(rest[1:1 + (1 << rest[0] - 0xc0)], "little", signed=True)
     digits = rest[1:1 + rest[0]]
     return int(digits) if digits.isdigit() else None
+
+
+def is_of_common_version(path: Path) -> bool:
+    """Such a file has no value that a target might not know."""
+    if path.is_dir():
+        return False
+    with open(path, "rb") as file:
+        return b"REDIS0001" <= file.read(9) <= b"REDIS%04d" % COMMON_VERSION
 
 
 # ---- the manifest ----
@@ -132,18 +142,22 @@ def check_checksum(file: RdbFile, progress: Progress) -> None:
         raise Failure(f"{file.path} is damaged: its checksum is wrong")
 
 
-def find_slot_list(path: Path) -> re.Match[bytes] | None:
+def find_slot_list(path: Path) -> tuple[str, str] | None:
     """A Pollis node in a cluster lists its shard's ID and slots in the file (app/data/persist/shard_slots.h)."""
-    with open(path, "rb") as file:
-        return SLOT_LIST.search(file.read(SLOT_LIST_WITHIN))
+    with open(path, "rb") as file, mmap.mmap(file.fileno(), 0, access=mmap.ACCESS_READ) as content:
+        at = -1
+        while (at := content.find(SLOT_LIST_NAME, at + 1, SLOT_LIST_WITHIN)) >= 0:
+            if listed := SLOT_LIST.match(content[at:at + CHUNK]):
+                return listed[1].decode(), listed[2].decode()
+    return None
 
 
 def listed_slots(path: Path) -> frozenset[int] | None:
-    return parse_slots(listed[2].decode()) if (listed := find_slot_list(path)) else None
+    return parse_slots(listed[1]) if (listed := find_slot_list(path)) else None
 
 
 def listed_shard(path: Path) -> str | None:
-    return listed[1].decode() if (listed := find_slot_list(path)) else None
+    return listed[0] if (listed := find_slot_list(path)) else None
 
 
 def append_only_name(folder: Path) -> str:

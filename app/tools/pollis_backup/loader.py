@@ -20,10 +20,12 @@ import time
 from collections.abc import Iterator
 from pathlib import Path
 
-from pollis_backup.files import CHUNK, CONVERSION, append_only_name
+from pollis_backup.files import CHUNK, CONVERSION, RdbFile, append_only_name
+from pollis_backup.keys import Keys
 from pollis_backup.report import Failure, Progress
 from pollis_backup.shards import Link, key_counts
-from pollis_tool import Peer, checked, decode
+from pollis_client import encode
+from pollis_tool import SLOT_COUNT, Peer, Refusal, checked, decode
 
 PR_SET_PDEATHSIG = 1
 POLL_S = 0.01
@@ -32,18 +34,21 @@ SENDERS = 3  # connections for MIGRATE, so that the node has work while a target
 DIRECTIVES = {"port": "0", "unixsocket": "socket", "save": "", "databases": "65536", "keeper-timeout": "0", "rdbcompression": "no",
               "protected-mode": "no", "loglevel": "warning"}
 LOCAL = argparse.Namespace(timeout=None, tls=None, user=None, password=None)
-MEASURES = struct.Struct("<QQH")  # the size of a key's DUMP, its memory, and the RDB version that it needs
-SCRIPT_VALUE_MAX = 64 << 10  # a script has little memory, so it leaves larger values to measure_large()
+MEASURES = struct.Struct("<QH")  # the size of a key's DUMP, and the RDB version that it needs
+# A value with less memory is not dumped for its size. Its DUMP is far below 1 MB, which every server accepts.
+SMALL_VALUE_MAX = 128 << 10
 FOOTER_SIZE = 10  # of a DUMP: the version, and a checksum
-MEASURING_SCAN = """
-local page, measures = redis.call('SCAN', ARGV[1], 'COUNT', ARGV[2]), {}
-for i, key in ipairs(page[2]) do
-    local usage = redis.call('MEMORY', 'USAGE', key) or 0
-    local dump = usage <= tonumber(ARGV[3]) and redis.call('DUMP', key)
-    measures[i] = struct.pack('<I8I8', dump and #dump or 0, usage) .. (dump and dump:sub(-10, -9) or '\\0\\0')
+# A script has little memory, so it leaves large values to measure_large().
+MEASURING_SCRIPT = f"""
+local measures = {{}}
+for i, key in ipairs(KEYS) do
+    local dump = (redis.call('MEMORY', 'USAGE', key, 'SAMPLES', '0') or 0) <= {SMALL_VALUE_MAX} and redis.call('DUMP', key)
+    measures[i] = struct.pack('<I8', dump and #dump or 0) .. (dump and dump:sub(-10, -9) or '\\0\\0')
 end
-return {page[1], page[2], table.concat(measures)}
+return table.concat(measures)
 """
+NODE_MEMORY = 64 << 20  # beside its keys
+MEMORY_SHARE = 4  # several nodes may take at most this part of the available memory
 
 
 class Loader:
@@ -51,50 +56,82 @@ class Loader:
         self.link, *self.senders = (cleanup.enter_context(Link(Peer((socket,)), LOCAL)) for _ in range(1 + SENDERS))
         for link in self.link, *self.senders:
             link.address = "the temporary node"
-        self.key_counts = key_counts(self.link.info("keyspace"))
+        self.info = self.link.info("keyspace", "memory")
+        self.key_counts = key_counts(self.info)
+        self.large: dict[tuple[int, bytes], tuple[int, int]] = {}  # the MEASURES that are known, by database and key
 
     def functions(self) -> bytes | None:
         """Returns the payload for FUNCTION RESTORE, if there is a library."""
         with self.link.blamed():
             return self.link.client.ask("FUNCTION", "DUMP") if self.link.client.ask("FUNCTION", "LIST") else None
 
-    def scan(self, database: int, is_measuring: bool) -> Iterator[tuple[list[bytes], bytes]]:
-        """Client.read() would take longer for each key than the nodes take to copy it."""
+    def unparsed(self, requests: bytes) -> bytes:
+        """Returns all their replies, in one piece."""
+        mark = os.urandom(16).hex().encode()
+        end, replies = b"$%d\r\n%b\r\n" % (len(mark), mark), bytearray()
+        with self.link.blamed():
+            self.link.client.send(requests + encode(["ECHO", mark]))
+            while not replies.endswith(end):
+                if not (piece := self.link.client.replies.read1()):
+                    raise ConnectionError("the node closed the connection during its reply")
+                replies += piece
+            if replies.startswith(b"-"):
+                checked(bytes(replies.splitlines()[0]), "a command")
+        return bytes(replies[:-len(end)])
+
+    def keys(self, database: int, *options: str) -> Iterator[Keys]:
+        """Yields batches of keys. The options are those of SCAN, and the database stays selected.
+
+        Pollis scans the slots in their order, and the remainder of its cursor is the slot at which it goes on.
+        """
         self.link.ask("SELECT", str(database))
-        read, readline = self.link.client.replies.read, self.link.client.replies.readline
-        cursor = "0"
+        cursor = 0
         while True:
-            self.link.send(["EVAL", MEASURING_SCAN, "0", cursor, str(BATCH), str(SCRIPT_VALUE_MAX)] if is_measuring
-                           else ["SCAN", cursor, "COUNT", str(BATCH)])
-            with self.link.blamed():
-                checked(readline().strip(), "SCAN")
-                cursor = self.link.receive()
-                keys = [read(int(readline()[1:]) + 2)[:-2] for _ in range(int(readline()[1:]))]
-                measures = self.link.client.read() if is_measuring else b""
-            yield keys, measures
-            if cursor == "0":
+            first = cursor % SLOT_COUNT
+            _, _, digits, count, encoded = self.unparsed(encode(["SCAN", str(cursor), "COUNT", str(BATCH), *options])).split(b"\r\n", 4)
+            cursor = int(digits)
+            if encoded:
+                yield Keys(encoded, int(count[1:]), range(first, cursor % SLOT_COUNT + 1 if cursor else SLOT_COUNT))
+            if cursor == 0:
                 return
 
-    def keys(self, database: int) -> Iterator[list[bytes]]:
-        """Yields batches of keys."""
-        return (keys for keys, _ in self.scan(database, False))
-
-    def measured_keys(self, database: int) -> Iterator[dict[bytes, tuple[int, ...]]]:
-        """Yields batches of keys with their MEASURES."""
-        for keys, measures in self.scan(database, True):
-            yield {key: measured if measured[0] else self.measure_large(key, measured[1]) for key, measured in zip(keys, MEASURES.iter_unpack(measures))}
-
-    def measure_large(self, key: bytes, usage: int) -> tuple[int, int, int]:
-        """Reads the DUMP without keeping it."""
-        self.link.send(["DUMP", key])
-        replies = self.link.client.replies
+    def usages(self, keys: Keys) -> list[int]:
+        """Returns the memory of each key, which is 0 if it has expired."""
+        replies = self.unparsed(keys.requests(["MEMORY", "USAGE"], ["SAMPLES", "0"]))
         with self.link.blamed():
-            size = int(checked(replies.readline().strip(), "DUMP")[1:])
-            if size < 0:  # it has expired
-                return 0, 0, 0
-            for left in range(size - FOOTER_SIZE, 0, -CHUNK):
-                replies.read(min(left, CHUNK))
-            return size, usage, int.from_bytes(replies.read(FOOTER_SIZE + 2)[:2], "little")
+            return list(map(int, replies.replace(b"$-1", b"0").replace(b":", b"").split()))
+
+    def sizes(self, database: int, keys: Keys, usages: list[int]) -> list[int]:
+        """Returns the size of each key's DUMP. For a small value, its memory is close enough."""
+        if max(usages) <= SMALL_VALUE_MAX:
+            return usages
+        return [usage if usage <= SMALL_VALUE_MAX else self.measure_large(database, key)[0] for key, usage in zip(keys.names, usages)]
+
+    def newer_values(self, database: int) -> Iterator[tuple[bytes, int, int]]:
+        """Yields each key that may need a newer RDB version than the others, with its MEASURES."""
+        has_field_ttls = "keys_with_volatile_items" in self.info[f"db{database}"]
+        for kind in ["stream"] + ["hash"] * has_field_ttls:
+            for keys in self.keys(database, "TYPE", kind):
+                with self.link.blamed():
+                    self.link.client.send(keys.request("EVAL", MEASURING_SCRIPT, str(keys.count)))
+                    if len(measures := self.link.client.read()) != MEASURES.size * keys.count:
+                        raise Refusal(decode(measures))
+                for key, (size, version) in zip(keys.names, MEASURES.iter_unpack(measures)):
+                    yield (key, size, version) if size else (key, *self.measure_large(database, key))
+
+    def measure_large(self, database: int, key: bytes) -> tuple[int, int]:
+        """Returns the MEASURES of a key of the selected database. It reads the DUMP without keeping it."""
+        if (database, key) not in self.large:
+            replies = self.link.client.replies
+            with self.link.blamed():
+                self.link.client.send(encode(["DUMP", key]))
+                size = int(checked(replies.readline().strip(), "DUMP")[1:])
+                if size < 0:  # it has expired
+                    return 0, 0
+                for left in range(size - FOOTER_SIZE, 0, -CHUNK):
+                    replies.read(min(left, CHUNK))
+                self.large[database, key] = size, int.from_bytes(replies.read(FOOTER_SIZE + 2)[:2], "little")
+        return self.large[database, key]
 
     def payloads(self, database: int, key: bytes) -> list[bytes]:
         """Returns the key's DUMP in each format for field TTLs, or nothing if it has expired."""
@@ -104,6 +141,7 @@ class Loader:
             self.link.ask("CONFIG", "SET", "rdb-field-ttl-format", dialect)
             with self.link.blamed():
                 payloads.add(self.link.client.ask("DUMP", key))
+        self.link.ask("CONFIG", "SET", "rdb-field-ttl-format", "auto")
         return sorted(payloads - {b"$-1"})
 
 
@@ -170,3 +208,28 @@ def load(path: Path, progress: Progress) -> Iterator[Loader]:
             path.stat()  # a node starts empty if its file has vanished
             loader = Loader(socket, cleanup)
         yield loader
+
+
+class Loaders:
+    """Loads each file only once if the machine has ample memory for all. Otherwise only the last one stays loaded."""
+
+    def __init__(self, files: list[RdbFile], progress: Progress, cleanup: contextlib.ExitStack) -> None:
+        self.sizes, self.progress = {file.path: file.size for file in files}, progress
+        self.nodes = cleanup.enter_context(contextlib.ExitStack())
+        self.loaded: dict[Path, Loader] = {}
+
+    def all_fit(self) -> bool:
+        """Estimates that from the files that are loaded. The capacity of the first node was the available memory."""
+        infos = [loader.info for loader in self.loaded.values()]
+        growth = sum(int(info["used_memory"]) for info in infos) / max(sum(self.sizes[path] for path in self.loaded), 1)
+        need = sum(size * max(growth, 1) + NODE_MEMORY for size in self.sizes.values())
+        return need * MEMORY_SHARE <= int(infos[0]["mem_capacity"])
+
+    def of(self, file: RdbFile) -> Loader:
+        """The result is valid until another file is asked for."""
+        if file.path not in self.loaded:
+            if self.loaded and not self.all_fit():
+                self.nodes.close()
+                self.loaded.clear()
+            self.loaded[file.path] = self.nodes.enter_context(load(file.path, self.progress))
+        return self.loaded[file.path]

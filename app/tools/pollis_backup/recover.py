@@ -6,14 +6,14 @@ moment ago, and the applications can keep running. Functions are left alone.
 from __future__ import annotations
 
 import argparse
-import collections
 import contextlib
 import re
 from pathlib import Path
 
-from pollis_backup.contents import Contents, examine, slot_of
+from pollis_backup.contents import Contents, examine_all
 from pollis_backup.files import RdbFile, header_number, listed_shard, parse_slots, read_append_only, read_plain
-from pollis_backup.loader import load
+from pollis_backup.keys import Keys, slot_of
+from pollis_backup.loader import Loaders
 from pollis_backup.report import Failure, Progress, keys_text, refuse, slots_text
 from pollis_backup.restore import Restore, find_owners, try_everything
 from pollis_backup.shards import ALL_SLOTS, check_unchanged, find_seed
@@ -32,8 +32,8 @@ def slot_ranges(text: str) -> frozenset[int]:
 
 
 class Recovery(Restore):
-    def __init__(self, targets: list[Target], wanted: dict[Path, frozenset[int]], args: argparse.Namespace, progress: Progress) -> None:
-        super().__init__(targets, args, progress)
+    def __init__(self, targets: list[Target], wanted: dict[Path, frozenset[int]], loaders: Loaders, args: argparse.Namespace) -> None:
+        super().__init__(targets, loaders, args)
         self.wanted = wanted
         self.existing = 0
         self.slots: set[int] = set()  # of the missing keys
@@ -41,26 +41,23 @@ class Recovery(Restore):
     def copy_functions(self, payload: bytes) -> None:
         pass
 
-    def batches(self, file: RdbFile, keys: list[bytes], database: int) -> dict[Target, list[bytes]]:
+    def batches(self, file: RdbFile, keys: Keys, database: int) -> dict[Target, Keys]:
         """Asking first saves sending the values that would be refused."""
-        candidates: dict[Target, list[bytes]] = collections.defaultdict(list)
-        for key in keys:
-            if (slot := slot_of(key)) in self.wanted[file.path]:
-                candidates[self.owners[slot]].append(key)
+        candidates, _ = self.by_owner(keys, self.wanted[file.path])
         batches = {target: missing for target, batch in candidates.items() if (missing := target.missing(database, batch))}
         considered, sent = (sum(map(len, each.values())) for each in (candidates, batches))
         self.sent += sent
         self.existing += considered - sent
-        self.left_out += len(keys) - considered
+        self.left_out += keys.count - considered
         self.slots.update(slot_of(key) for batch in batches.values() for key in batch)
-        return batches
+        return {target: Keys.of(batch) for target, batch in batches.items()}
 
     def count_file(self, file: RdbFile, label: str) -> None:
-        with load(file.path, self.progress) as loader:
-            for database in loader.key_counts:
-                for keys in loader.keys(database):
-                    self.progress.show(f"Comparing {label}: {keys_text(self.sent)} missing")
-                    self.batches(file, keys, database)
+        loader = self.loaders.of(file)
+        for database in loader.key_counts:
+            for keys in loader.keys(database):
+                self.progress.show(f"Comparing {label}: {keys_text(self.sent)} missing")
+                self.batches(file, keys, database)
 
 
 def newest_first(paths: list[Path]) -> list[RdbFile]:
@@ -110,16 +107,17 @@ def summary_of(job: Recovery, has_functions: bool, is_dry_run: bool) -> str:
 def recover(args: argparse.Namespace, progress: Progress) -> str:
     files = newest_first(args.paths)
     seed = find_seed(args)
-    kept = [examine(file, progress) for file in files]
-    has_functions = any(contents.has_functions for contents in kept)
-    shards = find_owners(seed, args)
     with contextlib.ExitStack() as cleanup:
+        loaders = Loaders(files, progress, cleanup)
+        kept = examine_all(files, loaders, progress)
+        has_functions = any(contents.has_functions for contents in kept)
+        shards = find_owners(seed, args)
         targets = [Target(shard, args, cleanup) for shard in shards]
         wanted = {file.path: wanted_slots(file, targets, args) for file in files}
         for contents in kept:
             narrow(contents, wanted[contents.file.path])
         try_everything(kept, targets, args)
-        job = Recovery(targets, wanted, args, progress)
+        job = Recovery(targets, wanted, loaders, args)
         try:
             for file in files:
                 (job.count_file if args.dry_run else job.copy_file)(file, file.path.name)

@@ -14,8 +14,9 @@ import ssl
 import threading
 from collections.abc import Iterator
 
-from pollis_backup.files import CHUNK
 from pollis_tool import Peer, Refusal, connect
+
+BUFFER_SIZE = 256 << 10
 
 
 def is_of_this_user(connection: socket.socket) -> bool:
@@ -28,6 +29,7 @@ def is_of_this_user(connection: socket.socket) -> bool:
 
 def forward(one: socket.socket, other: socket.socket, timeout: float) -> None:
     """Returns when either end closes. A readable TLS socket may have no data yet, so reading must not block."""
+    buffer = memoryview(bytearray(BUFFER_SIZE))
     with selectors.PollSelector() as selector:
         selector.register(one, selectors.EVENT_READ)
         selector.register(other, selectors.EVENT_READ)
@@ -36,13 +38,13 @@ def forward(one: socket.socket, other: socket.socket, timeout: float) -> None:
                 source, sink = (one, other) if key.fileobj is one else (other, one)
                 source.setblocking(False)
                 try:
-                    data = source.recv(CHUNK)
+                    size = source.recv_into(buffer)
                 except ssl.SSLWantReadError:
                     continue
-                if not data:
+                if not size:
                     return
                 sink.settimeout(timeout)
-                sink.sendall(data)
+                sink.sendall(buffer[:size])
 
 
 @contextlib.contextmanager

@@ -1,4 +1,4 @@
-"""pollis-backup restore: loads one file at a time into a temporary node, which sends each key to its present owner.
+"""pollis-backup restore: loads each file into a temporary node, which sends each key to its present owner.
 
 The keys arrive as ordinary writes, so replicas, append-only files and sync-replication need no further step. Before the first
 write, each file is examined, and each primary is tried with what it will get. A key replaces the one of its name, so a restore
@@ -13,11 +13,13 @@ import argparse
 import collections
 import contextlib
 import itertools
+import operator
 from collections.abc import Iterator
 
-from pollis_backup.contents import Contents, examine, slot_of
+from pollis_backup.contents import Contents, examine_all
 from pollis_backup.files import RdbFile, open_backup
-from pollis_backup.loader import Loader, load
+from pollis_backup.keys import Keys
+from pollis_backup.loader import Loader, Loaders
 from pollis_backup.report import Failure, Progress, key_text, keys_text, refuse, slots_text
 from pollis_backup.shards import ALL_SLOTS, Link, Shard, check_unchanged, find_seed, find_shards
 from pollis_backup.target import Target
@@ -54,34 +56,34 @@ class Sender:
     def __init__(self, loader: Loader, database: int, refused: Refused) -> None:
         self.database, self.refused = database, refused
         self.idle = list(loader.senders)
-        self.running: collections.deque[tuple[Link, Target, list[bytes]]] = collections.deque()
+        self.running: collections.deque[tuple[Link, Target, Keys]] = collections.deque()
         self.rooms: dict[Target, int] = collections.defaultdict(int)  # what is left for certain since the last measurement
         for link in self.idle:
             link.ask("SELECT", str(database))
 
-    def send(self, target: Target, keys: list[bytes]) -> None:
+    def send(self, target: Target, keys: Keys) -> None:
         if not self.idle:
             self.await_oldest()
         link = self.idle.pop()
-        link.send(target.migrate_command(self.database, keys))
+        link.send_encoded(target.migrate_request(self.database, keys))
         self.running.append((link, target, keys))
 
-    def send_without_evicting(self, target: Target, keys: list[bytes], measures: dict[bytes, tuple[int, ...]]) -> None:
-        """The batches get smaller as the target fills up. A value needs memory both as a request and as a key."""
-        cost = BATCH_MEMORY_FACTOR * sum(measures[key][0] + measures[key][1] for key in keys)
+    def send_without_evicting(self, target: Target, keys: list[bytes], needs: dict[bytes, int]) -> None:
+        """The batches get smaller as the target fills up. needs has the bytes of each value as a request and as a key."""
+        cost = BATCH_MEMORY_FACTOR * sum(needs[key] for key in keys)
         if cost > self.rooms[target]:
             self.finish()
             self.rooms[target] = target.room()
         if cost > self.rooms[target] and len(keys) > 1:
-            self.send_without_evicting(target, keys[:len(keys) // 2], measures)
-            self.send_without_evicting(target, keys[len(keys) // 2:], measures)
+            self.send_without_evicting(target, keys[:len(keys) // 2], needs)
+            self.send_without_evicting(target, keys[len(keys) // 2:], needs)
         elif cost // BATCH_MEMORY_FACTOR > self.rooms[target]:
             raise Failure(f"{target.shard.address} would have to evict keys for {key_text(keys[0])}: raise its maxmemory")
         else:
             self.rooms[target] -= cost
-            self.send(target, keys)
+            self.send(target, Keys.of(keys))
 
-    def failure_of(self, link: Link, target: Target, key: bytes, is_batch: bool = False) -> str | None:
+    def failure_of(self, link: Link, target: Target, keys: Keys) -> str | None:
         """Awaits a MIGRATE, and returns why it has failed. Raises Failure if the target takes no other key either."""
         try:
             link.receive()
@@ -90,9 +92,9 @@ class Sender:
                 raise
             reason = str(error.__cause__)
             if reason.startswith(f"{TARGET_SAYS}BUSYKEY"):  # only without REPLACE; it may hide the errors of other keys
-                return reason if is_batch else None
+                return reason if keys.count > 1 else None
             if not reason.startswith((f"{TARGET_SAYS}ERR", f"{TARGET_SAYS}NOPERM")):
-                target.try_writing(key)
+                target.try_writing(keys.names[0])
             if "payload version" in reason:
                 return "it cannot store such a value"
             return "it closed the connection, as for a value above proto-max-bulk-len" if reason.startswith("IOERR") else reason.removeprefix(TARGET_SAYS)
@@ -101,10 +103,11 @@ class Sender:
     def await_oldest(self) -> None:
         """The keys of a batch that has failed are sent singly, so that one of them does not cost the others."""
         link, target, keys = self.running.popleft()
-        if self.failure_of(link, target, keys[0], is_batch=True):
-            for key in keys:
-                link.send(target.migrate_command(self.database, [key]))
-                if reason := self.failure_of(link, target, key):
+        if self.failure_of(link, target, keys):
+            for key in keys.names:
+                single = Keys.of([key])
+                link.send_encoded(target.migrate_request(self.database, single))
+                if reason := self.failure_of(link, target, single):
                     self.refused.add(f"{key_text(key)} of database {self.database}, at {target.shard.address}: {reason}")
         self.idle.append(link)
 
@@ -114,8 +117,8 @@ class Sender:
 
 
 class Restore:
-    def __init__(self, targets: list[Target], args: argparse.Namespace, progress: Progress) -> None:
-        self.targets, self.progress = targets, progress
+    def __init__(self, targets: list[Target], loaders: Loaders, args: argparse.Namespace) -> None:
+        self.targets, self.loaders, self.progress = targets, loaders, loaders.progress
         self.owners = {slot: target for target in targets for slot in target.shard.slots}
         self.guarded = {target for target in targets if target.evicts and args.merge and not args.force}
         self.sent = self.left_out = 0
@@ -133,35 +136,46 @@ class Restore:
                 self.function_errors.append(f"functions could not be restored: {error}")
 
     def copy_file(self, file: RdbFile, label: str) -> None:
-        with load(file.path, self.progress) as loader:
-            if functions := loader.functions():
-                self.copy_functions(functions)
-            seen, total = 0, sum(loader.key_counts.values())
-            for database in loader.key_counts:
-                sender = Sender(loader, database, self.refused)
-                for keys in loader.measured_keys(database) if self.guarded else loader.keys(database):
-                    self.progress.show(f"Restoring {label}: {seen:,} of {keys_text(total)}")
-                    for target, batch in self.batches(file, list(keys), database).items():
-                        if target in self.guarded and isinstance(keys, dict):
-                            sender.send_without_evicting(target, batch, keys)
-                        else:
-                            sender.send(target, batch)
-                    seen += len(keys)
-                sender.finish()
+        loader = self.loaders.of(file)
+        if functions := loader.functions():
+            self.copy_functions(functions)
+        seen, total = 0, sum(loader.key_counts.values())
+        for database in loader.key_counts:
+            sender = Sender(loader, database, self.refused)
+            for keys in loader.keys(database):
+                self.progress.show(f"Restoring {label}: {seen:,} of {keys_text(total)}")
+                for target, batch in self.batches(file, keys, database).items():
+                    if target in self.guarded:
+                        usages = loader.usages(batch)
+                        needs = map(operator.add, usages, loader.sizes(database, batch, usages))
+                        sender.send_without_evicting(target, batch.names, dict(zip(batch.names, needs)))
+                    else:
+                        sender.send(target, batch)
+                seen += keys.count
+            sender.finish()
 
-    def batches(self, file: RdbFile, keys: list[bytes], database: int) -> dict[Target, list[bytes]]:
-        batches: dict[Target, list[bytes]] = collections.defaultdict(list)
-        strays: dict[Target, list[bytes]] = collections.defaultdict(list)
-        owned = ALL_SLOTS if file.slots is None else file.slots
-        for slot, run in itertools.groupby(keys, slot_of):
-            (batches if slot in owned else strays)[self.owners[slot]] += run
+    def by_owner(self, keys: Keys, chosen: frozenset[int]) -> tuple[dict[Target, list[bytes]], dict[Target, list[bytes]]]:
+        """Returns the keys of the chosen slots, and the others."""
+        inside: dict[Target, list[bytes]] = collections.defaultdict(list)
+        outside: dict[Target, list[bytes]] = collections.defaultdict(list)
+        for key, slot in zip(keys.names, keys.slots()):
+            (inside if slot in chosen else outside)[self.owners[slot]].append(key)
+        return inside, outside
+
+    def batches(self, file: RdbFile, keys: Keys, database: int) -> dict[Target, Keys]:
+        """Most batches go to one target as they are, without a look at their keys."""
+        owned, first = ALL_SLOTS if file.slots is None else file.slots, self.owners[keys.bounds.start]
+        if owned.issuperset(keys.bounds) and first.shard.slots.issuperset(keys.bounds):
+            self.sent += keys.count
+            return {first: keys}
+        batches, strays = self.by_owner(keys, owned)
         for target, batch in strays.items():
             if file.is_plain and (missing := target.missing(database, batch)):
                 batches[target] += missing
         sent = sum(map(len, batches.values()))
         self.sent += sent
-        self.left_out += len(keys) - sent
-        return batches
+        self.left_out += keys.count - sent
+        return {target: Keys.of(batch) for target, batch in batches.items()}
 
 
 # ---- before the first write ----
@@ -210,12 +224,13 @@ def find_owners(seed: Peer, args: argparse.Namespace) -> list[Shard]:
 def restore(args: argparse.Namespace, progress: Progress) -> str:
     files = open_backup(args.paths, progress)
     seed = find_seed(args)
-    backup = [examine(file, progress) for file in files]
-    shards = find_owners(seed, args)
     with contextlib.ExitStack() as cleanup:
+        loaders = Loaders(files, progress, cleanup)
+        backup = examine_all(files, loaders, progress)
+        shards = find_owners(seed, args)
         targets = [Target(shard, args, cleanup) for shard in shards]
         try_everything(backup, targets, args)
-        job = Restore(targets, args, progress)
+        job = Restore(targets, loaders, args)
         try:
             for target in targets if args.flush else []:
                 target.flush()

@@ -49,9 +49,12 @@ class Link:
             raise Failure(f"{self.address}: {explain(error, self.args)}") from error
 
     def send(self, *commands: Sequence[str | bytes]) -> None:
-        self.unanswered += len(commands)
+        self.send_encoded(b"".join(map(encode, commands)), len(commands))
+
+    def send_encoded(self, requests: bytes, count: int = 1) -> None:
+        self.unanswered += count
         with self.blamed():
-            self.client.send(b"".join(map(encode, commands)))
+            self.client.send(requests)
 
     def receive(self) -> Any:
         with self.blamed():

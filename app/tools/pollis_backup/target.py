@@ -12,8 +12,9 @@ import os
 import ssl
 from collections.abc import Iterator
 
-from pollis_backup.contents import Contents, Value, slot_of
+from pollis_backup.contents import Contents, Value
 from pollis_backup.files import CHUNK
+from pollis_backup.keys import Keys, slot_of
 from pollis_backup.relay import relay
 from pollis_backup.report import Failure, key_text, keys_text
 from pollis_backup.shards import Info, Link, Shard, key_counts
@@ -61,9 +62,9 @@ class Target:
             link.send(*(("EXISTS", key) for key in keys))
             return [key for key in keys if link.receive() == ":0"]
 
-    def migrate_command(self, database: int, keys: list[bytes]) -> list[str | bytes]:
-        return ["MIGRATE", self.host, str(self.port), "", str(database), str(int(self.args.timeout * 1000) + 1), "COPY",
-                *["REPLACE"] * self.args.replaces, "KEYS", *keys]
+    def migrate_request(self, database: int, keys: Keys) -> bytes:
+        return keys.request("MIGRATE", self.host, str(self.port), "", str(database), str(int(self.args.timeout * 1000) + 1), "COPY",
+                            *["REPLACE"] * self.args.replaces, "KEYS")
 
     def room(self) -> int:
         """Returns the bytes that it can take now without evicting a key."""

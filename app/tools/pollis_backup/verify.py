@@ -6,6 +6,7 @@ from collections.abc import Iterator
 
 from pollis_backup.contents import Contents, examine
 from pollis_backup.files import RdbFile, listed_slots, open_backup, unread_input
+from pollis_backup.loader import load
 from pollis_backup.report import Progress, keys_text, refuse, slots_text
 from pollis_backup.shards import ALL_SLOTS
 from pollis_tool import counted, size
@@ -40,7 +41,8 @@ def verify(args: argparse.Namespace, progress: Progress) -> str:
     files = open_backup(args.paths, progress)
     lines, objections = [], []
     for file in files:
-        contents = examine(file, progress)
+        with load(file.path, progress) as loader:
+            contents = examine(file, loader, progress)
         objections += list(faults(contents))
         lines.append(f"{file.path}: {keys_text(sum(contents.key_counts.values()))}, {size(file.size)}, "
                      + ("no list of slots" if file.slots is None else slots_text(file.slots)))

@@ -2,6 +2,7 @@
 import contextlib
 import os
 import pathlib
+import random
 import shutil
 import signal
 import socket
@@ -16,6 +17,7 @@ from lab.backup import even_ranges, outcome, standalone, start_tool, tool, tripw
 from lab.localhost import UNPRIVILEGED
 from lab.manual import code_blocks
 from lab.migration import LATER_MS, OPTIONS, VALKEY, contents, move, node_id, tag_in
+from lab.settings import BUILD
 from lab.tls import Certificates
 
 PATIENT = ("--max-pause", "40")
@@ -274,6 +276,41 @@ def test_tls_and_the_users_of_the_manual(client_certificate):
                 admin.call("AUTH", "other")
                 admin.call("CONFIG", "SET", "requirepass", "")
         check_equal(everything(map(lab.address, ranges)), saved)
+
+
+def test_a_batch_of_any_names_is_read_and_sent_like_single_ones():
+    sys.path.insert(0, f"{ROOT}/app/tools")
+    from pollis_backup.keys import Keys
+    rng = random.Random(1)
+
+    def bulks(*words):
+        return b"".join(b"$%d\r\n%b\r\n" % (len(word), word) for word in words)
+
+    for _ in range(3000):
+        pieces = rng.sample([b"a", b"\r", b"\n", b"\r\n", b"$", b"$1\r\n", b"{", b"}", b"0"], 3)
+        names = [b"".join(rng.choices(pieces, k=rng.randrange(4))) for _ in range(rng.randint(1, 4))]
+        keys = Keys(bulks(*names), len(names))
+        assert keys == Keys.of(names) and keys.names == names and keys.slots() == list(map(key_slot, names))
+        assert keys.request("DEL") == b"*%d\r\n" % (1 + len(names)) + bulks(b"DEL", *names)
+        assert keys.requests(["SET"], ["1"]) == b"".join(b"*3\r\n" + bulks(b"SET", name, b"1") for name in names)
+
+
+@pytest.mark.parametrize("has_ample_memory", [True, False])
+def test_files_stay_loaded_only_with_ample_memory(has_ample_memory, monkeypatch):
+    sys.path.insert(0, f"{ROOT}/app/tools")
+    from pollis_backup.files import read_manifest
+    from pollis_backup.loader import Loaders
+    from pollis_backup.report import Progress
+    monkeypatch.setenv("PATH", f"{BUILD}/app", prepend=os.pathsep)
+    monkeypatch.setattr("tempfile.tempdir", os.getcwd())
+    files = read_manifest(GOLDEN / "backup")
+    with contextlib.ExitStack() as cleanup:
+        loaders = Loaders(files, Progress(quiet=True), cleanup)
+        first = loaders.of(files[0])
+        first.info["mem_capacity"] = str(1 << 40 if has_ample_memory else 200 << 20)
+        assert loaders.of(files[1]) is loaders.of(files[1]) and len(temporary_nodes()) == (2 if has_ample_memory else 1)
+        assert (loaders.of(files[0]) is first) == has_ample_memory and loaders.of(files[0]).key_counts == {0: 20}
+    assert temporary_nodes() == []
 
 
 def test_other_users_cannot_use_the_relay():
