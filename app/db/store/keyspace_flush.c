@@ -5,19 +5,41 @@
  *
  * So the command's time does not grow with the number of keys (keyspace.h "Incremental resizing").
  */
+#include <stdcountof.h>
+
 #include "app/db/store/keyspace_internal.h"
 
 /* So few keys are freed at once: that is cheaper than moving tables. */
 #define SMALL_MAX         512u
 #define SLOTS_PER_RELEASE 64u /* empty slots that cost as much to pass as one entry to release */
 #define RELEASE_STEP      8u  /* nodes or keys between two looks at the bytes that were freed */
+#define CLEARED_AHEAD     8u  /* buckets whose cache misses overlap */
 
-/* Returns how many entries it held. */
-static unsigned
-bucket_clear(struct keyspace *ks, struct bucket *first)
+/* Prefetches the entries of CLEARED_AHEAD buckets, and then the headers of their values. */
+static void
+prefetch_cleared(const struct table *t, uint32_t from)
 {
-	struct bucket *next;
+	const struct entry *entries[CLEARED_AHEAD * BUCKET_ENTRIES];
+	size_t count = 0;
+	for (uint32_t i = from; i < from + CLEARED_AHEAD && i < used_buckets(t); i++)
+		for (const struct bucket *b = bucket_at(t, i); b != NULL; b = next_in_chain(b))
+			for (unsigned k = 0; k < entries_in(b) && count < countof(entries); k++)
+				prefetch_line(entries[count++] = entry_at(b, k));
+	for (size_t i = 0; i < count; i++)
+		if (entries[i]->flags & ENTRY_HAS_COLLECTION)
+			prefetch_line(entry_collection(entries[i]));
+		else if (entries[i]->flags & ENTRY_HAS_BLOB)
+			prefetch_line(entry_blob(entries[i]));
+}
+
+/* Buckets are cleared in order. Returns how many entries this one held. */
+static unsigned
+bucket_clear(struct keyspace *ks, const struct table *t, uint32_t index)
+{
+	struct bucket *const first = bucket_at(t, index), *next;
 	unsigned count = 0;
+	if (index % CLEARED_AHEAD == 0)
+		prefetch_cleared(t, index);
 	for (struct bucket *b = first; b != NULL; b = next) {
 		next = next_in_chain(b);
 		count += entries_in(b);
@@ -88,12 +110,12 @@ static bool
 clear_dropped(struct keyspace *ks, struct dropped_table *d, uint64_t entries)
 {
 	for (uint64_t done = 0; d->bucket < used_buckets(&d->table); d->bucket++) {
-		struct bucket *b = bucket_at(&d->table, d->bucket);
 		if (done >= entries)
 			return false;
 		if (d->db != DATABASE_NONE)
-			uncount_chain(&database_of(ks, d->db)->figures[ks->index].sums, b);
-		done += 1 + bucket_clear(ks, b);
+			uncount_chain(&database_of(ks, d->db)->figures[ks->index].sums,
+				      bucket_at(&d->table, d->bucket));
+		done += 1 + bucket_clear(ks, &d->table, d->bucket);
 	}
 	table_release(ks, &d->table);
 	return true;
@@ -307,7 +329,7 @@ clear_some(struct keyspace *ks, struct flushed_tables *r, unsigned entries)
 		struct table *t = &r->tables[r->slot];
 		unsigned cost = 1;
 		if (r->bucket < used_buckets(t)) {
-			cost += SLOTS_PER_RELEASE * bucket_clear(ks, bucket_at(t, r->bucket++));
+			cost += SLOTS_PER_RELEASE * bucket_clear(ks, t, r->bucket++);
 		} else {
 			table_release(ks, t);
 			r->slot++;
