@@ -1,14 +1,17 @@
-/* proto/rdb/lzf_pack.c - a greedy search with a hash table of the last position at which each three
+/* proto/rdb/lzf_pack.c - a greedy search with a hash table of the last position at which each four
  * bytes were seen. The table is only as large as the input, so that clearing it is cheap and it
  * stays in the cache. Matches are compared eight bytes at a time, and the search takes longer steps
- * through data that does not compress. */
+ * through data that does not compress.
+ *
+ * LZF allows matches of three bytes. They would save 1 % of a file, and cost a third more time in
+ * a save and in a load. */
 #include "proto/rdb/lzf_pack.h"
 
 #include "proto/base/bytes.h"
 #include "proto/base/copy.h"
 #include "proto/rdb/lzf.h"
 
-#define MATCH_MIN      3u
+#define MATCH_MIN      4u
 #define MATCH_MAX      (LZF_LENGTH_BIAS + LZF_LENGTH_FOLLOWS + UINT8_MAX)
 #define DISTANCE_MAX   8192u
 #define REFERENCE_ROOM 4u /* bytes: its two or three are written with one store */
@@ -17,13 +20,6 @@
 #define STEP_LITERALS  64u         /* so many literals in a row lengthen the step by a byte */
 #define PREFETCHED     1536u       /* bytes ahead: another core has written the input */
 #define SKIPPED_MAX    15u
-
-/* Returns the next MATCH_MIN bytes as a number. It reads one more. */
-static inline uint32_t
-prefix_at(const uint8_t *at)
-{
-	return load_le32(at) << 8;
-}
 
 static inline uint32_t
 hash_of(uint32_t prefix, unsigned bits)
@@ -44,6 +40,17 @@ match_length(const uint8_t *at, size_t distance, size_t max)
 	while (len < max && at[len] == earlier[len])
 		len++;
 	return len;
+}
+
+/* The search may have skipped or forgotten the first bytes of a match. It begins at done or
+ * later. */
+static inline size_t
+match_start(const uint8_t *from, size_t at, size_t distance, size_t done)
+{
+	size_t least = at - done > SKIPPED_MAX ? at - SKIPPED_MAX : done;
+	while (at > least && at > distance && from[at - 1] == from[at - 1 - distance])
+		at--;
+	return at;
 }
 
 static inline size_t
@@ -78,10 +85,10 @@ put_reference(uint8_t *to, size_t distance, size_t len)
 static inline size_t
 find_match(uint16_t *table, unsigned bits, const uint8_t *from, size_t at)
 {
-	uint32_t prefix = prefix_at(from + at);
+	uint32_t prefix = load_le32(from + at);
 	uint16_t *seen = &table[hash_of(prefix, bits)];
 	size_t distance = (uint16_t)(at - *seen);
-	bool is_match = distance <= DISTANCE_MAX && prefix_at(from + at - distance) == prefix;
+	bool is_match = distance <= DISTANCE_MAX && load_le32(from + at - distance) == prefix;
 	*seen = (uint16_t)at;
 	return is_match ? distance : 0;
 }
@@ -90,9 +97,8 @@ find_match(uint16_t *table, unsigned bits, const uint8_t *from, size_t at)
 static inline void
 note_match_end(uint16_t *table, unsigned bits, const uint8_t *from, size_t at)
 {
-	uint32_t bytes = load_le32(from + at - 2);
-	table[hash_of(bytes << 8, bits)] = (uint16_t)(at - 2);
-	table[hash_of(bytes >> 8 << 8, bits)] = (uint16_t)(at - 1);
+	table[hash_of(load_le32(from + at - 2), bits)] = (uint16_t)(at - 2);
+	table[hash_of(load_le32(from + at - 1), bits)] = (uint16_t)(at - 1);
 }
 
 unsigned
@@ -113,6 +119,7 @@ lzf_pack(const void *plain, unsigned len, void *packed, unsigned room)
 				at += skipped < SKIPPED_MAX ? skipped : SKIPPED_MAX;
 			continue;
 		}
+		at = match_start(from, at, distance, done);
 		size_t match = match_length(from + at, distance,
 					    len - at < MATCH_MAX ? len - at : MATCH_MAX);
 		if (literals_size(at - done) + REFERENCE_ROOM > (size_t)(end - to))
