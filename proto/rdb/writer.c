@@ -18,6 +18,7 @@
 #include "proto/rdb/packed.h"
 
 #define PACK_SAVES_MIN  4u
+#define KEY_PACK_MIN    64u /* shorter keys hardly ever shrink */
 #define INTEGER_LEN_MAX 11u /* "-2147483648" */
 #define LEN_14_MAX      0x3fffu
 #define LEN_6_MAX       0x3fu
@@ -234,13 +235,19 @@ put_packed(struct rdb_writer *w, struct span bytes)
 }
 
 static void
-put_string(struct rdb_writer *w, struct span bytes)
+put_packed_from(struct rdb_writer *w, struct span bytes, size_t pack_min)
 {
-	bool may_pack = bytes.len >= RDB_PACK_MIN && bytes.len <= w->options.scratch_size;
+	bool may_pack = bytes.len >= pack_min && bytes.len <= w->options.scratch_size;
 	if (may_pack ? put_packed(w, bytes) : put_integer(w, bytes))
 		return;
 	put_length(w, bytes.len);
 	put(w, bytes);
+}
+
+static void
+put_string(struct rdb_writer *w, struct span bytes)
+{
+	put_packed_from(w, bytes, RDB_PACK_MIN);
 }
 
 static inline size_t
@@ -384,7 +391,7 @@ rdb_write_key(struct rdb_writer *w, const struct rdb_write_key *key)
 	}
 	put_small(w, &key->type, 1);
 	if (put_plain_strings(w, &key->key, 1) == 0)
-		put_string(w, key->key);
+		put_packed_from(w, key->key, KEY_PACK_MIN);
 	return end(w);
 }
 

@@ -13,7 +13,7 @@
  *   what it gets.
  * - What is written is one of enum rdb_version, with the encodings that Redis chooses:
  *   integers where the text is one, LZF if it saves 4 bytes (rdbSaveRawString(),
- *   rdbSaveLzfStringObject()).
+ *   rdbSaveLzfStringObject()). Unlike Redis, it leaves keys below 64 bytes uncompressed.
  *
  * The order of calls is the caller's: header, aux ..., { select, resize, { key, parts of the value
  * as enum rdb_type tells } ... }, end.
