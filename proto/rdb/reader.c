@@ -337,10 +337,8 @@ step_opcode(struct rdb_reader *r, struct span *in)
 	r->numbers_count = 0;
 	r->fields = 0;
 	r->step = opcode_program(r, r->item.type);
-	if (r->item.type == RDB_OP_END && r->summed != NULL) {
-		r->crc = crc64(r->crc, r->summed, (size_t)(in->at - r->summed));
-		r->summed = NULL;
-	}
+	if (r->item.type == RDB_OP_END)
+		rdb_sum_end(r, *in);
 	return r->step == NULL ? RDB_BAD_OPCODE : NO_EVENT;
 }
 
@@ -649,20 +647,36 @@ is_final(const struct rdb_reader *r, enum rdb_event event)
 	return event >= RDB_FILE_END || (r->one_value && event == RDB_VALUE_END);
 }
 
+void
+rdb_sum_begin(struct rdb_reader *r, struct span in)
+{
+	bool summed = !r->one_value && !r->limits.unsummed && (r->step == NULL || *r->step != 'C');
+	r->summed = summed ? in.at : NULL;
+}
+
+void
+rdb_sum_end(struct rdb_reader *r, struct span rest)
+{
+	if (r->summed != NULL)
+		r->crc = crc64(r->crc, r->summed, (size_t)(rest.at - r->summed));
+	r->summed = NULL;
+}
+
 enum rdb_event
 rdb_read(struct rdb_reader *r, struct span *in)
 {
 	if (r->final != RDB_MORE)
 		return r->final;
-	bool summed = !r->one_value && !r->limits.unsummed && (r->step == NULL || *r->step != 'C');
-	r->summed = summed ? in->at : NULL;
+	bool sums = r->summed == NULL;
+	if (sums)
+		rdb_sum_begin(r, *in);
 	enum rdb_event event;
 	do
 		event = step(r, in);
 	while (event == NO_EVENT ||
 	       (r->attribute != 0 && event > RDB_ROOM && event < RDB_FILE_END));
-	if (r->summed != NULL)
-		r->crc = crc64(r->crc, r->summed, (size_t)(in->at - r->summed));
+	if (sums)
+		rdb_sum_end(r, *in);
 	if (is_final(r, event))
 		r->final = event;
 	return event;
@@ -747,7 +761,7 @@ rdb_read_strings(struct rdb_reader *r, struct span *in, size_t len_max, struct r
 	if (out->count == 0)
 		return;
 	size_t len = (size_t)(taken - in->at);
-	if (!r->one_value && !r->limits.unsummed)
+	if (!r->one_value && !r->limits.unsummed && r->summed == NULL)
 		r->crc = crc64(r->crc, in->at, len);
 	*in = (struct span){taken, in->len - len};
 	r->token.left -= len;

@@ -140,6 +140,6 @@ rdb_reader_pass(struct rdb_reader *r, struct span records)
 {
 	ASSERT(rdb_is_between_keys(r) && records.len <= r->token.left);
 	r->token.left -= records.len;
-	if (!r->limits.unsummed)
+	if (!r->limits.unsummed && r->summed == NULL)
 		r->crc = crc64(r->crc, records.at, records.len);
 }

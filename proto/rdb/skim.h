@@ -18,5 +18,10 @@ bool rdb_take_record(struct rdb_reader *r, struct span *in);
 /* Counts whole records as read, and adds them to the checksum. */
 void rdb_reader_pass(struct rdb_reader *r, struct span records);
 
+/* Between these two, all reads take consecutive bytes of in, which must stay unchanged. rest is
+ * what they have left. Their checksum is taken at once, which is several times faster. */
+void rdb_sum_begin(struct rdb_reader *r, struct span in);
+void rdb_sum_end(struct rdb_reader *r, struct span rest);
+
 /* Returns the program of a type (reader.c), or NULL if the dialect has no such type. */
 const char *rdb_value_program(uint8_t type, enum rdb_dialect dialect);

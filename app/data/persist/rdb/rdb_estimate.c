@@ -5,6 +5,7 @@
 #include "app/db/exec/server.h"
 #include "app/db/store/entry.h"
 #include "proto/base/elapsed.h"
+#include "proto/rdb/short_strings.h"
 
 #define TABLE_BYTES       20u /* of a slot's buckets, for each key */
 #define VALUE_WEIGHT      64u /* of a collection without items */
@@ -158,6 +159,19 @@ rdb_estimate_add(struct rdb_estimate *e, struct server *server,
 		end_value(e);
 	else if (event != RDB_ROOM)
 		add_part(e, a, templates, event, item);
+}
+
+void
+rdb_estimate_items(struct rdb_estimate *e, struct rdb_reader *r, struct span *in)
+{
+	struct rdb_strings s;
+	if (!e->in_value || e->is_building)
+		return;
+	rdb_read_strings(r, in, SAMPLE_STRING_MAX, &s);
+	for (uint32_t i = 0; i < s.count; i++) {
+		bool is_score = r->item.type == RDB_TYPE_ZSET && i % 2 == 1;
+		e->weight += PART_WEIGHT + (is_score ? 0 : s.at[i].len);
+	}
 }
 
 bool

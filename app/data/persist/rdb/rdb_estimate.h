@@ -46,6 +46,9 @@ struct rdb_estimate {                                 /* all zero at first */
 void rdb_estimate_add(struct rdb_estimate *e, struct server *server,
 		      const struct rdb_templates *templates, enum rdb_event event,
 		      const struct rdb_item *item);
+/* Reads the next short items of a value together, instead of their events, unless a sample needs
+ * them. */
+void rdb_estimate_items(struct rdb_estimate *e, struct rdb_reader *r, struct span *in);
 /* After RDB_ROOM, returns whether the string is needed. Otherwise it may be skipped. */
 bool rdb_estimate_needs_string(const struct rdb_estimate *e, const struct rdb_item *item);
 /* Frees a sample that is being built. It may be called at any time. */

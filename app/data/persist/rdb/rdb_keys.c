@@ -544,6 +544,8 @@ read_event(struct rdb_keys *keys, enum rdb_event event, struct span *in, unsigne
 	enum rdb_keys_refusal refusal = take(keys, event);
 	if (refusal == RDB_KEYS_OTHER_TYPE || event == RDB_BAD_TYPE)
 		text_quote(keys->reader.item.key, keys->refused_key, sizeof(keys->refused_key));
+	if (refusal == RDB_KEYS_TAKEN && keys->only_reads)
+		rdb_estimate_items(&keys->estimate, &keys->reader, in);
 	if (refusal != RDB_KEYS_TAKEN || !keys->building)
 		return refusal;
 	return refusal_of(rdb_value_items(&keys->value, &keys->reader, in, events));
@@ -554,6 +556,7 @@ rdb_keys_read(struct rdb_keys *keys, struct span *in)
 {
 	enum rdb_keys_refusal refusal = RDB_KEYS_TAKEN;
 	const size_t offered = in->len, step = keys->in_steps ? STEP_BYTES : SIZE_MAX;
+	rdb_sum_begin(&keys->reader, *in);
 	for (unsigned events = 0; refusal == RDB_KEYS_TAKEN && !keys->done;) {
 		size_t left = in->len, used = offered - left;
 		if (left > 0 && (used >= step || (keys->in_steps && events >= STEP_EVENTS)))
@@ -567,5 +570,6 @@ rdb_keys_read(struct rdb_keys *keys, struct span *in)
 			break;
 		refusal = read_event(keys, event, in, &events);
 	}
+	rdb_sum_end(&keys->reader, *in);
 	return refusal;
 }

@@ -97,8 +97,11 @@ START_TEST(every_cut_gives_the_same_events)
 	for (size_t i = 0; i < sizeof(pieces) / sizeof(pieces[0]); i++) {
 		reading.first = reading.rest = pieces[i];
 		reading.scratch = i % 2 == 0 ? 32 : SCRATCH_MAX;
-		transcript_read(&cut, &reading);
-		assert_same(&whole, &cut, pieces[i]);
+		for (unsigned at_once = 0; at_once < 2; at_once++) {
+			reading.sums_pieces = at_once;
+			transcript_read(&cut, &reading);
+			assert_same(&whole, &cut, pieces[i]);
+		}
 	}
 	reading.rest = 0;
 	/* Every place in the head of the file, and some in the rest. */

@@ -165,12 +165,15 @@ static bool
 transcript_piece(struct transcript *t, const struct reading *reading, struct rdb_reader *r,
 		 struct span in, struct transcript_rooms *rooms)
 {
+	if (reading->sums_pieces)
+		rdb_sum_begin(r, in);
 	for (;;) {
 		if (reading->in_runs)
 			transcript_run(t, r, &in);
 		enum rdb_event event = rdb_read(r, &in);
 		if (event == RDB_MORE) {
 			ck_assert_uint_eq(in.len, 0);
+			rdb_sum_end(r, in);
 			return true;
 		}
 		if (event == RDB_ROOM) {

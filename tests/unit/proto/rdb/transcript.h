@@ -31,7 +31,8 @@ struct reading {
 	size_t first, rest; /* sizes of the first piece and of the others; 0: all that is left */
 	size_t scratch;
 	bool refuse_rooms;
-	bool in_runs; /* rdb_read_strings() and rdb_take_record() are tried before each event */
+	bool in_runs;     /* rdb_read_strings() and rdb_take_record() are tried before each event */
+	bool sums_pieces; /* with rdb_sum_begin() and rdb_sum_end() */
 	struct rdb_limits limits;
 	/* of a single value */
 	bool one_value;
