@@ -6,6 +6,7 @@
 #include <stdio.h>
 #include <string.h>
 #include <sys/mman.h>
+#include <sys/stat.h>
 #include <unistd.h>
 
 #include "app/db/store/allocator.h"
@@ -65,6 +66,15 @@ run_write(struct disk_job *job)
 	prepare_memory(piece);
 }
 
+/* Pages that the last keys leave unused would stay resident. */
+static bool
+is_far_from_end(const struct file_piece *piece)
+{
+	struct stat file;
+	return fstat(piece->file->fd, &file) == 0 &&
+	       piece->offset + LONG_FILE <= (uint64_t)file.st_size;
+}
+
 static void
 run_read(struct disk_job *job)
 {
@@ -87,7 +97,8 @@ run_read(struct disk_job *job)
 	if (f->path[0] == '\0') /* the node need not have memory for both the file and its keys */
 		(void)!fallocate(f->fd, FALLOC_FL_PUNCH_HOLE | FALLOC_FL_KEEP_SIZE,
 				 (off_t)piece->offset, FILE_PIECE_SIZE);
-	prepare_memory(piece);
+	if (is_far_from_end(piece))
+		prepare_memory(piece);
 }
 
 static int
