@@ -98,7 +98,7 @@ def print_verdicts(ratios: dict[str, float], rows: dict[str, Row]) -> bool:
     for name, (sets, least, least_mean) in GROUPS.items():
         its = {data.name: ratios[data.name] for data in sets if data.name in ratios}
         mean = statistics.geometric_mean(its.values()) if len(its) == len(sets) else None
-        if mean:
+        if mean and len(its) > 1:
             print(f"{name}: {len(its)} sets, mean {mean:.2f}, from {min(its.values()):.2f} to {max(its.values()):.2f}")
         if its and least:
             low = [data for data, ratio in its.items() if ratio < least]

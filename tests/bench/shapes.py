@@ -34,8 +34,8 @@ AGAINST_MIN = 1 / 1.1
 MANY_MEMBERS_MIN = 0.7  # a tree costs more than a hash table
 MANY_MEMBERS = ("sadd-30-srem-30-of-500K", "zremrangebyrank-200-of-1M", "zpopmin-20-zadd-20-of-10K")
 WORK = tuple(shape for shapes in FAMILIES.values() for shape in shapes)
-GROUPS = {**FAMILIES, "all families": WORK, "held out": HELD_OUT}
-MEANS_MIN = {"all families": 2.0, "held out": 1.7, "scripts": 1.6}
+GROUPS = {**FAMILIES, "all families": WORK, "held out": HELD_OUT, "all cases": WORK + HELD_OUT}
+MEANS_MIN = {"all families": 2.0, "held out": 1.7, "scripts": 1.6, "all cases": 2.1}
 SHARED_FILL_MIN = 10_000_000  # bytes; shapes that follow each other with such a fill share it
 BEHIND_MAX = 5 / 90  # share of the shapes
 Costs = list[float]  # nanoseconds, for each server
@@ -135,8 +135,8 @@ def measure_pass(everyone: list[LocalServer], shapes: dict[str, Shape | File], r
             for (name, shape), before in zip(shapes.items(), fills)]
 
 
-def print_means(ratios: dict[str, float]) -> bool:
-    """Prints the groups that were measured completely, and judges those that have a target."""
+def print_means(ratios: dict[str, float]) -> dict[str, float]:
+    """Prints and returns the means of the groups that were measured completely."""
     means = {}
     print()
     for name, shapes in GROUPS.items():
@@ -144,9 +144,7 @@ def print_means(ratios: dict[str, float]) -> bool:
             its = [ratios[shape.name] for shape in shapes]
             means[name] = statistics.geometric_mean(its)
             print(f"{name}: {len(its)} shapes, mean {means[name]:.2f}, from {min(its):.2f} to {max(its):.2f}")
-    verdicts = [say_verdict(means[name] >= least, f"{name}: a mean of {means[name]:.2f}; wanted: {least}")
-                for name, least in MEANS_MIN.items() if name in means]
-    return all(verdicts)
+    return means
 
 
 def print_verdict(ratios: dict[str, float]) -> bool:
@@ -154,7 +152,9 @@ def print_verdict(ratios: dict[str, float]) -> bool:
             if ratio < (MANY_MEMBERS_MIN if name in MANY_MEMBERS else RATIO_MIN)]
     behind = [name for name, ratio in ratios.items() if ratio < 1]
     allowed = int(len(ratios) * BEHIND_MAX)
-    good = print_means(ratios)
+    means = print_means(ratios)
+    good = all([say_verdict(means[name] >= least, f"{name}: a mean of {means[name]:.2f}; wanted: {least}")
+                for name, least in MEANS_MIN.items() if name in means])
     good &= say_verdict(not slow, f"below {RATIO_MIN} of the better peer, or {MANY_MEMBERS_MIN} where many "
                         f"members come and go: {', '.join(slow) or 'no shape'}; wanted: none")
     return good & say_verdict(len(behind) <= allowed,
@@ -164,7 +164,8 @@ def print_verdict(ratios: dict[str, float]) -> bool:
 
 def print_comparison(ratios: dict[str, float]) -> bool:
     slow = [name for name, ratio in ratios.items() if ratio < AGAINST_MIN]
-    print(f"\nmean {statistics.geometric_mean(ratios.values()):.2f}")
+    print_means(ratios)
+    print(f"mean {statistics.geometric_mean(ratios.values()):.2f}")
     return say_verdict(not slow, f"over 10 % slower than the other build: {', '.join(slow) or 'no shape'}; wanted: none")
 
 
