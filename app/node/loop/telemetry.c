@@ -290,8 +290,7 @@ telemetry_close(void)
 	/* EAL ends the telemetry thread in rte_eal_cleanup(), after the node is gone. Only a
 	 * capture blocks, and that is cancelled, so this wait is short. */
 	struct local_node *node = atomic_exchange(&shared()->node, NULL);
-	if (node != NULL && node->wire.port != NULL)
-		capture_cancel(node->wire.port);
+	capture_cancel(node->wire.port);
 	while (atomic_load(&shared()->readers) > 0)
 		rte_delay_us_sleep(CLOSE_POLL_US);
 }

@@ -126,9 +126,11 @@ START_TEST(the_node_stays_until_an_answer_is_made)
 	struct local_node *node = calloc(1, sizeof(*node));
 	struct data_lcore *lcore = aligned_alloc(64, (sizeof(*lcore) + 63) / 64 * 64);
 	struct rte_tel_data answer;
+	struct port port = {};
 	pthread_t asks;
 	memset(lcore, 0, sizeof(*lcore));
 	atomic_store(&lcore->counters.busy_cycles, 7);
+	node->port = node->wire.port = &port;
 	node->data_count = 1;
 	node->data[0] = lcore;
 	ck_assert_int_eq(telemetry_open(node), 0);
