@@ -65,13 +65,22 @@ idle_sleep_at_once(struct idle *idle)
 	idle->spins_max = idle->spins_now = 0;
 }
 
-/* epoll_wait() counts whole milliseconds, and epoll_pwait2() needs Linux 5.11. */
+/* epoll_wait() counts whole milliseconds. epoll_pwait2() needs Linux 5.11, and a filter of system
+ * calls may refuse it. Without it, a wake-up takes two calls. */
 static int
-wait_for_events(int epoll_fd, struct epoll_event *events, const struct timespec *timeout)
+wait_for_events(struct idle *idle, const struct timespec *timeout)
 {
-	struct pollfd set = {.fd = epoll_fd, .events = POLLIN};
-	return ppoll(&set, 1, timeout, NULL) > 0 ? epoll_wait(epoll_fd, events, IDLE_EVENTS_MAX, 0)
-						 : 0;
+	if (!idle->lacks_pwait2) {
+		int count =
+			epoll_pwait2(idle->epoll_fd, idle->events, IDLE_EVENTS_MAX, timeout, NULL);
+		if (count >= 0 || errno == EINTR)
+			return RTE_MAX(count, 0);
+		idle->lacks_pwait2 = true;
+	}
+	struct pollfd set = {.fd = idle->epoll_fd, .events = POLLIN};
+	if (ppoll(&set, 1, timeout, NULL) <= 0)
+		return 0;
+	return epoll_wait(idle->epoll_fd, idle->events, IDLE_EVENTS_MAX, 0);
 }
 
 static void
@@ -134,7 +143,7 @@ idle_wait(struct idle *idle, uint64_t sleep_us, bool (*work_waiting)(void *), vo
 		struct timespec timeout = {.tv_sec = (time_t)(sleep_us / 1000000),
 					   .tv_nsec = (long)(sleep_us % 1000000) * 1000};
 		uint64_t began = clock_ticks();
-		idle->event_count = wait_for_events(idle->epoll_fd, idle->events, &timeout);
+		idle->event_count = wait_for_events(idle, &timeout);
 		if (may_poll)
 			adapt_polling(idle,
 				      clock_ticks() - began < clock_ticks_per_us() * IDLE_SHORT_US);

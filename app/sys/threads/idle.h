@@ -47,6 +47,7 @@ enum idle_poll { IDLE_POLL_UNUSED, IDLE_POLL_RUNS, IDLE_POLL_ENDED };
 struct idle {
 	int epoll_fd, event_fd;
 	bool sleep_limited;        /* a port has no descriptor: at most IDLE_POLL_US */
+	bool lacks_pwait2;         /* epoll_pwait2() has failed */
 	unsigned spins, spins_max; /* empty turns since the last work, and their limit */
 	unsigned spins_now;        /* empty turns before the next sleep (rule "Adaptive polling") */
 	/* Sleeps without polling: those left, and of how many (rule "Client on the same core"). */
@@ -93,6 +94,15 @@ idle_busy(struct idle *idle)
 	}
 	idle->spins = 0;
 	idle->poll = IDLE_POLL_UNUSED;
+}
+/* Returns whether a descriptor of idle_add_fd() is among the events of the last sleep. */
+static inline bool
+idle_was_woken_by(const struct idle *idle, int fd)
+{
+	for (int i = 0; i < idle->event_count; i++)
+		if (idle->events[i].data.u64 == (uint64_t)fd)
+			return true;
+	return false;
 }
 /* Any thread. True: the lcore sleeps, and its descriptors will wake it. */
 static inline bool

@@ -63,9 +63,12 @@ START_TEST(each_wake_up_ends_one_sleep)
 	struct idle idle;
 	ck_assert_int_eq(idle_init(&idle), 0);
 	idle_sleep_at_once(&idle);
-	for (unsigned i = 0; i < 3; i++) {
+	for (unsigned i = 0; i < 6; i++) {
+		idle.lacks_pwait2 |= i >= 3;
 		idle_wait(&idle, IDLE_SLEEP_MAX_US, finds_nothing, &idle);
 		ck_assert_int_eq(idle.event_count, 1);
+		ck_assert(idle_was_woken_by(&idle, idle.event_fd));
+		ck_assert(!idle_was_woken_by(&idle, idle.epoll_fd));
 		idle_wait(&idle, 1, finds_nothing, NULL);
 		ck_assert_int_eq(idle.event_count, 0);
 	}
