@@ -21,6 +21,7 @@
 #define EFFECT_MESSAGES_MAX 64
 #define EFFECT_GOSSIP_MAX   8192
 #define ROLE_OTHER_SHARD    1 /* a value of effect.number for EFFECT_ROLE */
+#define SLOTS_ONLY          1 /* likewise, for EFFECT_SLOTS */
 #define EFFECT_ROOM         8 /* messages that one event other than a tick may need */
 
 /* This identifies a TCP connection of the bus, and is never reused; 0 means none. Outbound links
@@ -38,7 +39,7 @@ enum effect_kind {
 	EFFECT_SEND,  /* link, msg */
 	/*
 	 * Slot owners or the cluster state have changed, and must be published
-	 * (slots_served_here()).
+	 * (slots_served_here()). number is SLOTS_ONLY if no node has changed but for its slots.
 	 */
 	EFFECT_SLOTS,
 	/* We are now a primary (node is NODE_NONE) or a replica of node, or that primary's address

@@ -186,9 +186,9 @@ persist_done(struct cluster *c, uint64_t number)
 		return;
 	/* Slots that have become ours on disk are served from now on (slots.h
 	 * "Lose at once, win on disk"). */
-	if (!node_id_equal(&c->durable.replica_of, &c->in_flight.replica_of) ||
-	    memcmp(&c->durable.slots, &c->in_flight.slots, sizeof(c->durable.slots)) != 0)
-		c->slots_changed = true;
+	c->slots_changed |= !node_id_equal(&c->durable.replica_of, &c->in_flight.replica_of);
+	c->owners_changed |=
+		memcmp(&c->durable.slots, &c->in_flight.slots, sizeof(c->durable.slots)) != 0;
 	if (!node_id_is_nobody(&c->durable.replica_of) &&
 	    node_id_is_nobody(&c->in_flight.replica_of))
 		announce_promotion(c);

@@ -92,6 +92,12 @@ step_end_failover(struct cluster *c, struct effects *out)
 	}
 }
 
+static void
+count_version(struct cluster *c)
+{
+	c->version += c->slots_changed || c->owners_changed || c->save_wanted;
+}
+
 void
 step_end(struct cluster *c, struct effects *out)
 {
@@ -117,10 +123,10 @@ step_end(struct cluster *c, struct effects *out)
 	c->health_wanted = false;
 	announce_run(c, out);
 	claim_run(c, out);
-	if (c->slots_changed)
-		emit_add(out, EFFECT_SLOTS);
-	c->version += c->slots_changed || c->save_wanted;
-	c->slots_changed = false;
+	if (c->slots_changed || c->owners_changed)
+		emit_add(out, EFFECT_SLOTS)->number = c->slots_changed ? 0 : SLOTS_ONLY;
+	count_version(c);
+	c->slots_changed = c->owners_changed = false;
 	consent_update_orders(c);
 	persist_end(c, out);
 	c->facts = NULL;
@@ -129,7 +135,7 @@ step_end(struct cluster *c, struct effects *out)
 void
 step_put_off(struct cluster *c)
 {
-	c->version += c->slots_changed || c->save_wanted;
+	count_version(c);
 	c->facts = NULL;
 }
 

@@ -232,13 +232,13 @@ remove_references(struct cluster *c, uint32_t node)
 		if (other->in_use && other->primary == node)
 			other->primary = NODE_NONE;
 	}
-	for (unsigned slot = 0; slot < SLOT_COUNT; slot++) {
-		if (c->owner[slot] == node)
-			view_set_owner(c, (uint16_t)slot, NODE_NONE);
+	for (uint16_t slot = 0; slot_bitmap_next(&c->nodes[node].slots, &slot); slot++)
+		view_set_owner(c, slot, NODE_NONE);
+	for (uint16_t slot = 0; slot_bitmap_next(&c->marked, &slot); slot++) {
 		if (c->migrating_to[slot] == node)
-			c->migrating_to[slot] = NODE_NONE;
+			view_set_migrating(c, slot, NODE_NONE);
 		if (c->importing_from[slot] == node)
-			c->importing_from[slot] = NODE_NONE;
+			view_set_importing(c, slot, NODE_NONE);
 	}
 	if (c->closing_to == node)
 		c->closing_to = NODE_NONE;
@@ -304,6 +304,7 @@ view_set_owner(struct cluster *c, uint16_t slot, uint32_t node)
 		n->slot_count--;
 		c->voter_count += node_votes(n);
 		c->owned_count--;
+		c->slots_changed |= n->slot_count == 0;
 	}
 	if (node != NODE_NONE) {
 		struct node *n = &c->nodes[node];
@@ -314,11 +315,45 @@ view_set_owner(struct cluster *c, uint16_t slot, uint32_t node)
 			n->flags |= NODE_MIGRATE_TO;
 		c->voter_count += node_votes(n);
 		c->owned_count++;
+		c->slots_changed |= n->slot_count == 1;
 	}
 	c->owner[slot] = node;
 	slots_on_new_owner(c, slot);
-	c->slots_changed = true;
+	slot_bitmap_set(&c->touched, slot, true);
+	c->owners_changed = true;
 	c->health_wanted = true;
+}
+
+static void
+note_marks(struct cluster *c, uint16_t slot)
+{
+	bool is_marked = c->importing_from[slot] != NODE_NONE || c->migrating_to[slot] != NODE_NONE;
+	c->marked_count += is_marked - slot_bitmap_has(&c->marked, slot);
+	slot_bitmap_set(&c->marked, slot, is_marked);
+	slot_bitmap_set(&c->touched, slot, true);
+}
+
+void
+view_set_importing(struct cluster *c, uint16_t slot, uint32_t from)
+{
+	c->import_count += (from != NODE_NONE) - (c->importing_from[slot] != NODE_NONE);
+	c->importing_from[slot] = from;
+	note_marks(c, slot);
+}
+
+void
+view_set_migrating(struct cluster *c, uint16_t slot, uint32_t to)
+{
+	c->migrating_to[slot] = to;
+	note_marks(c, slot);
+}
+
+struct slot_bitmap
+view_take_touched(struct cluster *c)
+{
+	struct slot_bitmap touched = c->touched;
+	c->touched = (struct slot_bitmap){};
+	return touched;
 }
 
 void
@@ -402,6 +437,18 @@ slots_served_here(const struct cluster *c, uint16_t slot)
 	return c->owner[slot] == 0 && node_id_is_nobody(&c->durable.replica_of) &&
 	       slot_bitmap_has(&c->durable.slots, slot) &&
 	       (c->in_flight_number == 0 || slot_bitmap_has(&c->in_flight.slots, slot));
+}
+
+struct slot_bitmap
+slots_all_served_here(const struct cluster *c)
+{
+	if (!node_id_is_nobody(&c->durable.replica_of))
+		return (struct slot_bitmap){};
+	struct slot_bitmap served = c->nodes[0].slots;
+	slot_bitmap_keep_only(&served, &c->durable.slots);
+	if (c->in_flight_number != 0)
+		slot_bitmap_keep_only(&served, &c->in_flight.slots);
+	return served;
 }
 
 struct cluster_config *

@@ -4,34 +4,13 @@
 #include "cluster/address/naming.h"
 #include <stdcountof.h>
 
-#include "proto/base/bytes.h"
-
-/* Bitmaps are searched by words, since every node's is searched and most are empty. */
-#define WORD_SLOTS 64u
-
-/* Returns the first slot at or after from whose bit equals wanted, or SLOT_COUNT. */
-static unsigned
-slot_seek(const struct slot_bitmap *map, unsigned from, bool wanted)
-{
-	while (from < SLOT_COUNT) {
-		uint64_t bits = load_le64(map->bytes + from / WORD_SLOTS * sizeof(uint64_t));
-		if (!wanted)
-			bits = ~bits;
-		bits &= UINT64_MAX << from % WORD_SLOTS;
-		if (bits != 0)
-			return from / WORD_SLOTS * WORD_SLOTS + (unsigned)__builtin_ctzll(bits);
-		from = (from / WORD_SLOTS + 1) * WORD_SLOTS;
-	}
-	return SLOT_COUNT;
-}
-
 bool
 slot_range_next(const struct slot_bitmap *map, unsigned from, struct slot_range *out)
 {
-	unsigned first = slot_seek(map, from, true);
+	unsigned first = slot_bitmap_seek(map, from, true);
 	if (first >= SLOT_COUNT)
 		return false;
-	*out = (struct slot_range){first, slot_seek(map, first, false) - 1};
+	*out = (struct slot_range){first, slot_bitmap_seek(map, first, false) - 1};
 	return true;
 }
 
@@ -105,10 +84,10 @@ put_open_slot(struct text_writer *t, unsigned slot, const char *arrow, const str
 static void
 put_open_slots(struct text_writer *t, const struct cluster *c)
 {
-	for (unsigned s = 0; s < SLOT_COUNT; s++) {
+	for (uint16_t s = 0; slot_bitmap_next(&c->marked, &s); s++) {
 		if (c->migrating_to[s] != NODE_NONE)
 			put_open_slot(t, s, "->-", &c->nodes[c->migrating_to[s]]);
-		else if (c->importing_from[s] != NODE_NONE)
+		else
 			put_open_slot(t, s, "-<-", &c->nodes[c->importing_from[s]]);
 	}
 }

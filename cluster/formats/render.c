@@ -86,16 +86,12 @@ put_count(struct text_writer *t, const char *name, uint64_t value)
 static void
 put_slot_counts(struct text_writer *t, const struct cluster *c)
 {
-	unsigned assigned = 0, pfail = 0, fail = 0;
-	for (unsigned s = 0; s < SLOT_COUNT; s++) {
-		if (c->owner[s] == NODE_NONE)
-			continue;
-		unsigned flags = c->nodes[c->owner[s]].flags;
-		assigned++;
-		if ((flags & NODE_FAIL) != 0)
-			fail++;
-		else if ((flags & NODE_PFAIL) != 0)
-			pfail++;
+	unsigned assigned = c->owned_count, pfail = 0, fail = 0;
+	for (const struct node *n = c->nodes; n < c->nodes + c->high; n++) {
+		if (n->in_use && node_has(n, NODE_FAIL))
+			fail += n->slot_count;
+		else if (n->in_use && node_has(n, NODE_PFAIL))
+			pfail += n->slot_count;
 	}
 	put_count(t, "cluster_slots_assigned", assigned);
 	put_count(t, "cluster_slots_ok", assigned - pfail - fail);

@@ -118,12 +118,11 @@ run_next(const struct cluster *c, const struct replica_lists *lists, unsigned fr
 		from++;
 	if (from == SLOT_COUNT)
 		return false;
-	unsigned last = from, end = SLOT_COUNT;
-	if (has_stripes(c, lists, c->owner[from]))
-		end = (from | (LCORE_STRIPE - 1)) + 1;
-	while (last + 1 < end && c->owner[last + 1] == c->owner[from])
-		last++;
-	*out = (struct slot_range){from, last};
+	unsigned end = slot_bitmap_seek(&c->nodes[c->owner[from]].slots, from, false);
+	unsigned stripe_end = (from | (LCORE_STRIPE - 1)) + 1;
+	if (stripe_end < end && has_stripes(c, lists, c->owner[from]))
+		end = stripe_end;
+	*out = (struct slot_range){from, end - 1};
 	return true;
 }
 

@@ -120,9 +120,9 @@ role_follow(struct cluster *c, uint32_t node, struct effects *out)
 	bool shares_marks = node_has(&c->nodes[node], NODE_LIGHT_PUBLISH) && !c->consent.on;
 	if (!same_shard || (node_is_primary(me) && !shares_marks))
 		slots_close_all(c);
-	for (unsigned slot = 0; slot < SLOT_COUNT && node_is_primary(me); slot++)
-		if (may_import_alone(c, (uint16_t)slot, node))
-			slots_open(c, (uint16_t)slot, NODE_NONE, NODE_NONE);
+	for (uint16_t slot = 0; slot_bitmap_next(&c->marked, &slot); slot++)
+		if (node_is_primary(me) && may_import_alone(c, slot, node))
+			slots_open(c, slot, NODE_NONE, NODE_NONE);
 	if (!same_shard && position_has_generation(position_own(c)))
 		c->position.former_shard = c->facts->stamp.shard;
 	view_set_role(c, 0, true, node);

@@ -159,10 +159,12 @@ last_slot_settle(struct cluster *c, uint32_t node, const struct taking *taking, 
 	}
 	if (all_lost && mine == 0)
 		emit_trace(c, out, TRACE_EMPTIED, node, 0);
-	for (unsigned slot = 0; taking->has_keys && slot < SLOT_COUNT; slot++) {
-		if (slot_bitmap_has(&taking->dirty, slot))
-			emit_add(out, EFFECT_DROP_SLOT)->slot = (uint16_t)slot;
-		else if (slot_bitmap_has(&taking->unmoved, slot))
-			emit_add(out, EFFECT_SHARE_MARK)->slot = (uint16_t)slot;
+	if (!taking->has_keys)
+		return;
+	struct slot_bitmap with_keys = taking->dirty;
+	slot_bitmap_add_all(&with_keys, &taking->unmoved);
+	for (uint16_t slot = 0; slot_bitmap_next(&with_keys, &slot); slot++) {
+		bool drops = slot_bitmap_has(&taking->dirty, slot);
+		emit_add(out, drops ? EFFECT_DROP_SLOT : EFFECT_SHARE_MARK)->slot = slot;
 	}
 }

@@ -164,7 +164,7 @@ ownership_take(struct cluster *c, uint16_t slot, uint32_t node, uint32_t mine,
 	/* A slot that leaves our shard is not migrating any more (Valkey 8.1; Redis leaves the
 	 * mark). After a failover within the shard it still is. */
 	if (!view_same_shard(c, 0, node)) {
-		c->migrating_to[slot] = NODE_NONE;
+		view_set_migrating(c, slot, NODE_NONE);
 		slot_bitmap_set(&c->slot_flags.contested, slot, false);
 		if (c->consent.on && is_offered(c, slot))
 			slot_bitmap_set(&c->slot_flags.exported, slot, true);
@@ -174,13 +174,13 @@ ownership_take(struct cluster *c, uint16_t slot, uint32_t node, uint32_t mine,
 	/* A claim of our own shard ends the import, also at a replica that has lost the record of
 	 * that end. Otherwise the importer goes on with the node that replaced its source. */
 	if (mine != 0 && view_same_shard(c, 0, node))
-		c->importing_from[slot] = NODE_NONE;
+		view_set_importing(c, slot, NODE_NONE);
 	else if (old != NODE_NONE && c->importing_from[slot] == old)
-		c->importing_from[slot] = node;
+		view_set_importing(c, slot, node);
 	if (old != NODE_NONE)
 		succession_on_claim(c, slot, old, node);
 	if (keeps && !is_taken(c, slot))
-		c->importing_from[slot] = node;
+		view_set_importing(c, slot, node);
 	view_set_owner(c, slot, node);
 	persist_slot(c, slot);
 	if (slots_is_handed_over(c, slot)) /* others rely on this save, so it is synced */
@@ -265,7 +265,9 @@ static void
 follow_new_target(struct cluster *c, uint32_t node)
 {
 	const struct node *n = &c->nodes[node];
-	for (uint16_t slot = 0; slot < SLOT_COUNT && n->promoted_ms == c->now_ms; slot++) {
+	if (n->promoted_ms != c->now_ms)
+		return;
+	for (uint16_t slot = 0; slot_bitmap_next(&c->marked, &slot); slot++) {
 		uint32_t target = c->migrating_to[slot];
 		if (target != NODE_NONE && node_votes(&c->nodes[target]) && node_votes(n) &&
 		    c->nodes[target].config_epoch < n->config_epoch &&
@@ -280,14 +282,13 @@ slots_claimed(struct cluster *c, uint32_t node, uint64_t epoch, const struct slo
 {
 	ASSERT(node != 0 && node_is_primary(&c->nodes[node]));
 	struct taking taking = {.imports = slots_has_open_import(c)};
-	for (unsigned byte = 0; byte < SLOT_BITMAP_SIZE; byte++) {
-		unsigned bits = claimed->bytes[byte];
-		taking.claimed += (uint32_t)__builtin_popcount(bits);
-		for (unsigned slot = byte * 8; bits != 0; bits >>= 1, slot++) {
-			if ((bits & 1) != 0)
-				claim_slot(c, (uint16_t)slot, node, epoch, &taking);
-		}
-	}
+	struct slot_bitmap known = c->nodes[node].slots, news = *claimed;
+	slots_omit_unclaimed(c, &known);
+	slot_bitmap_remove_all(&news, &known);
+	for (unsigned byte = 0; byte < SLOT_BITMAP_SIZE; byte += sizeof(uint64_t))
+		taking.claimed += (uint32_t)__builtin_popcountll(load_le64(claimed->bytes + byte));
+	for (uint16_t slot = 0; slot_bitmap_next(&news, &slot); slot++)
+		claim_slot(c, slot, node, epoch, &taking);
 	note_unclaimed(c, node, claimed);
 	follow_new_target(c, node);
 	last_slot_settle(c, node, &taking, out);

@@ -56,8 +56,7 @@ slots_on_new_owner(struct cluster *c, unsigned slot)
 void
 slots_omit_unclaimed(const struct cluster *c, struct slot_bitmap *slots)
 {
-	for (unsigned byte = 0; byte < SLOT_BITMAP_SIZE; byte++)
-		slots->bytes[byte] &= (uint8_t)~c->slot_flags.not_claiming.bytes[byte];
+	slot_bitmap_remove_all(slots, &c->slot_flags.not_claiming);
 }
 
 bool
@@ -78,11 +77,7 @@ slots_are_arriving(const struct cluster *c)
 bool
 slots_has_open_import(const struct cluster *c)
 {
-	for (unsigned slot = 0; slot < SLOT_COUNT; slot++) {
-		if (c->importing_from[slot] != NODE_NONE)
-			return true;
-	}
-	return false;
+	return c->import_count > 0;
 }
 
 /* Until we have served, keys may still be loading. */
@@ -113,8 +108,8 @@ slots_assign(struct cluster *c, uint16_t slot, uint32_t node, struct effects *)
 	slots_note_import(c, slot, node);
 	view_set_owner(c, slot, node);
 	if (node == 0)
-		c->importing_from[slot] = NODE_NONE;
-	c->slots_changed = true;
+		view_set_importing(c, slot, NODE_NONE);
+	c->owners_changed = true;
 	persist_slot(c, slot);
 }
 
@@ -195,22 +190,22 @@ slots_open(struct cluster *c, uint16_t slot, uint32_t importing_from, uint32_t m
 	slot_bitmap_set(&c->slot_flags.leftover, slot, false);
 	slot_bitmap_set(&c->slot_flags.unconfirmed, slot, false);
 	slot_bitmap_set(&c->slot_flags.contested, slot, false);
-	c->importing_from[slot] = importing_from;
-	c->migrating_to[slot] = migrating_to;
-	c->slots_changed = true;
+	view_set_importing(c, slot, importing_from);
+	view_set_migrating(c, slot, migrating_to);
+	c->owners_changed = true;
 	persist_slot(c, slot);
 }
 
 void
 slots_redirect(struct cluster *c, uint32_t old, uint32_t node)
 {
-	for (unsigned slot = 0; slot < SLOT_COUNT; slot++) {
+	for (uint16_t slot = 0; slot_bitmap_next(&c->marked, &slot); slot++) {
 		if (c->migrating_to[slot] == old) {
-			slots_open(c, (uint16_t)slot, NODE_NONE, node);
+			slots_open(c, slot, NODE_NONE, node);
 		} else if (c->importing_from[slot] == old) { /* it is still the same import */
-			c->importing_from[slot] = node;
-			c->slots_changed = true;
-			persist_slot(c, (uint16_t)slot);
+			view_set_importing(c, slot, node);
+			c->owners_changed = true;
+			persist_slot(c, slot);
 		}
 	}
 }
@@ -218,17 +213,19 @@ slots_redirect(struct cluster *c, uint32_t old, uint32_t node)
 void
 slots_on_resync(struct cluster *c)
 {
-	for (unsigned slot = 0; slot < SLOT_COUNT && node_is_replica(&c->nodes[0]); slot++) {
-		if (c->migrating_to[slot] != NODE_NONE || c->importing_from[slot] != NODE_NONE)
-			slots_open(c, (uint16_t)slot, NODE_NONE, NODE_NONE);
-	}
+	if (!node_is_replica(&c->nodes[0]))
+		return;
+	for (uint16_t slot = 0; slot_bitmap_next(&c->marked, &slot); slot++)
+		slots_open(c, slot, NODE_NONE, NODE_NONE);
 }
 
 void
 slots_close_all(struct cluster *c)
 {
-	for (unsigned slot = 0; slot < SLOT_COUNT; slot++)
-		c->importing_from[slot] = c->migrating_to[slot] = NODE_NONE;
+	for (uint16_t slot = 0; slot_bitmap_next(&c->marked, &slot); slot++) {
+		view_set_importing(c, slot, NODE_NONE);
+		view_set_migrating(c, slot, NODE_NONE);
+	}
 }
 
 void
@@ -242,7 +239,7 @@ slots_refuse_new_keys(struct cluster *c, uint16_t slot, uint32_t node)
 void
 slots_accept_new_keys(struct cluster *c)
 {
-	c->slots_changed |= c->closing_to != NODE_NONE;
+	c->owners_changed |= c->closing_to != NODE_NONE;
 	c->closing_to = NODE_NONE;
 }
 

@@ -12,22 +12,12 @@ stale_marks_on_setslot(struct cluster *c)
 	c->stale_marks = (struct stale_marks){c->now_ms, UINT64_MAX};
 }
 
-/* NODE_NONE has all bits set, so this loop needs no branch. */
-static bool
-has_marks(const struct cluster *c)
-{
-	uint32_t common = NODE_NONE;
-	for (unsigned slot = 0; slot < SLOT_COUNT; slot++)
-		common &= c->importing_from[slot] & c->migrating_to[slot];
-	return common != NODE_NONE;
-}
-
 bool
 stale_marks_may_close(const struct cluster *c, uint32_t node)
 {
 	return node != NODE_NONE && c->nodes[node].primary == 0 && node_is_primary(&c->nodes[0]) &&
-	       c->restart.state == RESTART_DECIDED && !c->facts->is_busy &&
-	       !persist_is_pending(c) && !has_marks(c);
+	       c->restart.state == RESTART_DECIDED && !c->facts->is_busy && c->marked_count == 0 &&
+	       !persist_is_pending(c);
 }
 
 /* While we differ with our primary about a slot's owner, the mark protects the slot's keys. */
@@ -40,10 +30,9 @@ stale_marks_on_pong(struct cluster *c, uint32_t sender, const struct bus_head *h
 		return;
 	if (m->setslot_bound > c->facts->offset)
 		m->setslot_bound = c->facts->offset;
-	if (head->offset < m->setslot_bound || head->offset > c->facts->offset || !has_marks(c))
+	if (head->offset < m->setslot_bound || head->offset > c->facts->offset)
 		return;
-	for (uint16_t slot = 0; slot < SLOT_COUNT; slot++)
-		if ((c->importing_from[slot] != NODE_NONE || c->migrating_to[slot] != NODE_NONE) &&
-		    (c->owner[slot] == sender) == slot_bitmap_has(&head->slots, slot))
+	for (uint16_t slot = 0; slot_bitmap_next(&c->marked, &slot); slot++)
+		if ((c->owner[slot] == sender) == slot_bitmap_has(&head->slots, slot))
 			slots_open(c, slot, NODE_NONE, NODE_NONE);
 }

@@ -46,15 +46,20 @@ shows_stale_slot(const struct cluster *c, uint32_t sender, const struct bus_head
 void
 update_send(struct cluster *c, uint32_t sender, const struct bus_head *head, struct effects *out)
 {
-	struct voter_set told = {0};
-	for (unsigned slot = 0; slot < SLOT_COUNT && told.count < UPDATES_MAX; slot++) {
+	struct slot_bitmap left = head->slots;
+	unsigned told = 0;
+	slots_omit_unclaimed(c, &left);
+	slot_bitmap_remove_all(&left, &c->nodes[sender].slots);
+	for (uint16_t slot = 0; slot_bitmap_next(&left, &slot); slot++) {
 		uint32_t owner = c->owner[slot];
-		if (!slot_bitmap_has(&head->slots, slot) || owner == NODE_NONE || owner == sender ||
-		    slots_is_unclaimed(c, slot) || !shows_stale_slot(c, sender, head, owner) ||
-		    voter_set_has(&told, owner))
+		if (owner == NODE_NONE)
 			continue;
-		voter_set_add(&told, owner);
+		slot_bitmap_remove_all(&left, &c->nodes[owner].slots);
+		if (!shows_stale_slot(c, sender, head, owner))
+			continue;
 		emit_update(c, out, sender, owner);
+		if (++told == UPDATES_MAX)
+			return;
 	}
 }
 
@@ -92,8 +97,9 @@ take_imported(struct cluster *c, uint32_t sender, const struct slot_bitmap *ours
 	bool has_just_won = claim_has_rival(c);
 	if (succession_is_suspected(c) && !has_just_won)
 		return refusal;
-	for (uint16_t slot = 0; slot < SLOT_COUNT && node_is_primary(&c->nodes[0]); slot++) {
-		if (!imports_from(c, slot, sender) || !slot_bitmap_has(ours, slot))
+	for (uint16_t slot = 0; slot_bitmap_next(&c->marked, &slot); slot++) {
+		if (!node_is_primary(&c->nodes[0]) || !imports_from(c, slot, sender) ||
+		    !slot_bitmap_has(ours, slot))
 			continue;
 		refusal = UPDATE_TAKEN;
 		if (has_just_won || may_mean_earlier_import(c, slot))
@@ -109,12 +115,10 @@ take_imported(struct cluster *c, uint32_t sender, const struct slot_bitmap *ours
 void
 slots_on_pong(struct cluster *c, uint32_t sender, const struct bus_head *head, struct effects *out)
 {
-	if (c->slot_flags.unconfirmed_ms == 0 || slots_are_none(&c->slot_flags.unconfirmed) ||
-	    !node_is_primary(&c->nodes[0]))
+	if (c->slot_flags.unconfirmed_ms == 0 || !node_is_primary(&c->nodes[0]))
 		return;
-	for (uint16_t slot = 0; slot < SLOT_COUNT; slot++) {
-		if (!slot_bitmap_has(&c->slot_flags.unconfirmed, slot) ||
-		    !imports_from(c, slot, sender))
+	for (uint16_t slot = 0; slot_bitmap_next(&c->slot_flags.unconfirmed, &slot); slot++) {
+		if (!imports_from(c, slot, sender))
 			continue;
 		uint64_t acked_ms = c->nodes[sender].acked_ms;
 		if (acked_ms >= c->slot_flags.unconfirmed_ms &&
@@ -150,8 +154,7 @@ recall_export(struct cluster *c, uint32_t node, const struct bus_update *update,
 	    n->slot_count > 0 || n->config_epoch <= me->config_epoch || view_same_shard(c, 0, node))
 		return UPDATE_NOTHING_NEW;
 	struct slot_bitmap claimed = update->slots;
-	for (unsigned byte = 0; byte < SLOT_BITMAP_SIZE; byte++)
-		claimed.bytes[byte] &= me->slots.bytes[byte];
+	slot_bitmap_keep_only(&claimed, &me->slots);
 	emit_trace(c, out, TRACE_UPDATE_TAKEN, node, update->config_epoch);
 	slots_claimed(c, node, update->config_epoch, &claimed, out);
 	return UPDATE_TAKEN;
@@ -176,10 +179,11 @@ learn_departures(struct cluster *c, uint32_t sender, uint32_t node, const struct
 	    !may_speak_for(c, sender, &c->nodes[node]))
 		return UPDATE_NOTHING_NEW;
 	bool outbids = update->config_epoch > c->nodes[primary].config_epoch;
-	for (uint16_t slot = 0; slot < SLOT_COUNT; slot++) {
+	struct slot_bitmap disputed = update->slots;
+	slot_bitmap_keep_only(&disputed, &c->nodes[primary].slots);
+	for (uint16_t slot = 0; slot_bitmap_next(&disputed, &slot); slot++) {
 		bool is_claimed = !slots_is_unclaimed(c, slot);
-		if (c->owner[slot] != primary || (is_claimed && !outbids) ||
-		    !slot_bitmap_has(&update->slots, slot))
+		if (is_claimed && !outbids)
 			continue;
 		ownership_take(c, slot, node, primary, &taking);
 		if (is_claimed && sender != primary) {
@@ -201,8 +205,8 @@ update_check_hearsay(struct cluster *c, uint32_t owner, const struct slot_bitmap
 	uint32_t primary = c->nodes[0].primary;
 	if (flags->hearsay_of != primary || !node_is_primary(&c->nodes[primary]))
 		flags->hearsay = (struct slot_bitmap){};
-	for (uint16_t slot = 0; slot < SLOT_COUNT; slot++) {
-		if (!slot_bitmap_has(&flags->hearsay, slot) || c->owner[slot] != owner)
+	for (uint16_t slot = 0; slot_bitmap_next(&flags->hearsay, &slot); slot++) {
+		if (c->owner[slot] != owner)
 			continue;
 		slot_bitmap_set(&flags->hearsay, slot, false);
 		if (slot_bitmap_has(claimed, slot))

@@ -32,7 +32,9 @@ replicate_mark(const struct cluster_node *node, unsigned slot)
 void
 cluster_node_replicate_open_slots(struct cluster_node *node)
 {
-	for (unsigned slot = 0; slot < SLOT_COUNT && cluster_node_is_primary(node); slot++)
+	if (!cluster_node_is_primary(node))
+		return;
+	for (uint16_t slot = 0; slot_bitmap_next(&node->cluster->marked, &slot); slot++)
 		replicate_mark(node, slot);
 }
 

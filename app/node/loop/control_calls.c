@@ -20,6 +20,7 @@
 #include "app/sys/threads/ipc/cluster_words.h"
 #include "app/sys/threads/ipc/relax.h"
 #include "app/sys/threads/log.h"
+#include "cluster/slots/bitmap.h"
 
 #define DROPPED_LOG_US 1000000
 
@@ -82,9 +83,8 @@ static void
 hook_drop_slots(void *owner, const struct slot_bitmap *slots)
 {
 	struct control_calls *o = owner;
-	for (unsigned slot = 0; slot < SLOT_COUNT; slot++)
-		if (slot_bitmap_has(slots, slot))
-			post(o, 1, MAIL_DROP_SLOT, slot, 0);
+	for (uint16_t slot = 0; slot_bitmap_next(slots, &slot); slot++)
+		post(o, 1, MAIL_DROP_SLOT, slot, 0);
 	/* A count under way may include these keys, and would open their slots. It is repeated. */
 	o->load_ended |= o->load_counts;
 }
@@ -662,6 +662,8 @@ watch_replicas(struct control_calls *o)
 {
 	static_assert(REPL_REPLICAS_MAX <= 64, "a bit for each replica");
 	uint64_t online = 0;
+	if (atomic_load(&o->repl->replicas_taken) == 0)
+		return;
 	for (unsigned i = 0; i < REPL_REPLICAS_MAX; i++)
 		online |= (uint64_t)(atomic_load(&o->repl->replicas[i].state) == REPLICA_ONLINE)
 			  << i;

@@ -532,15 +532,13 @@ slots_unassigned(const struct risk_input *in, struct text *detail)
 static bool
 find_open_slots(const struct cluster *c, bool only_leftovers, struct text *detail)
 {
-	uint32_t marks = NODE_NONE, count = 0, first = 0;
-	/* Usually no slot is open, and this loop is vectorised. */
-	for (unsigned slot = 0; slot < SLOT_COUNT; slot++)
-		marks &= c->importing_from[slot] & c->migrating_to[slot];
-	for (uint16_t slot = 0; marks != NODE_NONE && slot < SLOT_COUNT; slot++) {
-		bool imports = c->importing_from[slot] != NODE_NONE;
-		bool counts = only_leftovers ? imports && slots_is_leftover(c, slot) &&
-						       slots_may_have_keys(c, slot)
-					     : imports || c->migrating_to[slot] != NODE_NONE;
+	uint32_t count = 0, first = 0;
+	if (c->marked_count == 0)
+		return false;
+	for (uint16_t slot = 0; slot_bitmap_next(&c->marked, &slot); slot++) {
+		bool counts = !only_leftovers ||
+			      (c->importing_from[slot] != NODE_NONE && slots_is_leftover(c, slot) &&
+			       slots_may_have_keys(c, slot));
 		if (counts && count++ == 0)
 			first = slot;
 	}

@@ -385,8 +385,8 @@ START_TEST(a_forgotten_primary_leaves_nothing_behind)
 	uint32_t b = node_fixture_primary(h, 'b', 10, 19), c = node_fixture_primary(h, 'c', 20, 29),
 		 r = node_fixture_replica(h, 'r', b);
 	node_fixture_settle(h);
-	h->c->importing_from[10] = b;
-	h->c->migrating_to[5] = b;
+	view_set_importing(h->c, 10, b);
+	view_set_migrating(h->c, 5, b);
 	step_begin(h->c, &h->facts, h->out);
 	failure_report(h->c, c, b, h->out);
 	failure_report(h->c, b, c, h->out);

@@ -597,7 +597,7 @@ longest_text(uint32_t nodes_max)
 	for (unsigned s = 0; s < SLOT_COUNT; s++) {
 		slot_bitmap_set(&c->nodes[s % 2].slots, s, true);
 		c->nodes[s % 2].slot_count++;
-		c->migrating_to[s] = 1;
+		view_set_migrating(c, (uint16_t)s, 1);
 	}
 	size_t len = nodes_file_write(c, &facts, NULL, 0);
 	free(c);
@@ -691,10 +691,10 @@ append_changes(struct cluster *c, char *text, size_t size)
 	size_t len = 0;
 	view_set_owner(c, 5, b);
 	view_set_owner(c, 7, NODE_NONE);
-	c->migrating_to[6] = b;
+	view_set_migrating(c, 6, b);
 	c->saved = (struct changed_slots){.count = 3, .slots = {5, 6, 7}};
 	len += nodes_file_write_slots(c, text, size);
-	c->migrating_to[6] = NODE_NONE;
+	view_set_migrating(c, 6, NODE_NONE);
 	c->saved = (struct changed_slots){.count = 1, .slots = {6}};
 	len += nodes_file_write_slots(c, text + len, size - len);
 	ck_assert_uint_lt(len, size);

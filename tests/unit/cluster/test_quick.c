@@ -706,7 +706,7 @@ START_TEST(a_winner_ends_an_import_when_no_sibling_can_win)
 	node_fixture_saved(s.h);
 	s.h->c->health.minority_ms = 0;
 	view_set_owner(s.h->c, 5, s.c);
-	s.h->c->importing_from[5] = s.c;
+	view_set_importing(s.h->c, 5, s.c);
 	node_fixture_frame(s.h, BUS_UPDATE, s.c);
 	s.h->msg.update.id = s.h->c->nodes[0].id;
 	slot_bitmap_set(&s.h->msg.update.slots, 5, true);

@@ -62,8 +62,8 @@ five_nodes(enum endpoint_type endpoint)
 		view_set_owner(c, slot, 0);
 	view_set_owner(c, 3, b);
 	view_set_owner(c, 5, b);
-	c->migrating_to[1] = b;
-	c->importing_from[9] = b;
+	view_set_migrating(c, 1, b);
+	view_set_importing(c, 9, b);
 	c->nodes[0].config_epoch = 4;
 	c->nodes[b].config_epoch = 5;
 	c->live.current_epoch = 6;

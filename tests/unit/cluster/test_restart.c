@@ -291,7 +291,7 @@ START_TEST(members_that_have_lost_an_open_import_do_not_start_afresh)
 	s.h->c->nodes[s.r].flags |= NODE_NOFAILOVER;
 	s.h->c->live.saved_roster.members =
 		(struct sync_set){.count = 1, .ids = {s.h->c->nodes[s.r].id}};
-	s.h->c->importing_from[SLOT_COUNT - 1] = s.b;
+	view_set_importing(s.h->c, SLOT_COUNT - 1, s.b);
 	hear(&s, s.r, 100, 0);
 	node_fixture_settle(s.h);
 	ck_assert_uint_eq(s.h->c->consent.orders.terms, 0);

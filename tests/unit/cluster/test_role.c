@@ -313,7 +313,7 @@ START_TEST(a_role_says_whether_the_data_is_of_another_shard)
 		view_set_owner(k.h->c, (uint16_t)slot, NODE_NONE);
 	node_fixture_settle(k.h);
 	step_begin(k.h->c, &k.h->facts, k.h->out);
-	k.h->c->importing_from[25] = k.c;
+	view_set_importing(k.h->c, 25, k.c);
 	role_follow(k.h->c, k.b, k.h->out); /* we led a shard of our own */
 	ck_assert_uint_eq(k.h->c->importing_from[25], NODE_NONE);
 	step_end(k.h->c, k.h->out);

@@ -140,7 +140,7 @@ START_TEST(keys_of_a_lost_slot_are_dropped)
 {
 	struct land l = land_new();
 	l.h->keys[5] = 3;
-	l.h->c->migrating_to[5] = l.b;
+	view_set_migrating(l.h->c, 5, l.b);
 	claim(&l, l.b, 5, 'z');
 	slot_bitmap_set(&l.h->msg.head.slots, 6, true); /* without keys */
 	node_fixture_deliver(l.h, l.b);
@@ -195,7 +195,7 @@ START_TEST(an_importer_that_loses_its_last_slot_stays_in_its_shard)
 		}
 		if (way == BY_FAILOVER)
 			c->nodes[l.b].shard_id = c->nodes[view_my_primary(c)].shard_id;
-		c->importing_from[25] = l.c;
+		view_set_importing(c, 25, l.c);
 		l.h->keys[25] = 3;
 		if (way == BY_SETSLOT) {
 			c->facts = &l.h->facts;
@@ -273,7 +273,7 @@ static void
 import_from_c(struct land *l)
 {
 	l->h->keys[25] = 3;
-	l->h->c->importing_from[25] = l->c;
+	view_set_importing(l->h->c, 25, l->c);
 	slots_assign(l->h->c, 25, 0, l->h->out);
 }
 
@@ -308,9 +308,9 @@ START_TEST(only_a_stale_claim_leaves_the_imported_keys)
 		node_fixture_frame(l.h, BUS_PING, heard);
 		node_fixture_deliver(l.h, heard);
 		if (i == MOVING_ON || i == MOVING_BACK)
-			l.h->c->migrating_to[25] = i == MOVING_ON ? l.b : l.c;
+			view_set_migrating(l.h->c, 25, i == MOVING_ON ? l.b : l.c);
 		if (i == GIVEN_BACK)
-			l.h->c->migrating_to[25] = claimant;
+			view_set_migrating(l.h->c, 25, claimant);
 		claim(&l, claimant, slot, 'z')->replica_of = (struct node_id){{0}};
 		node_fixture_deliver(l.h, claimant);
 		ck_assert_uint_eq(l.h->c->owner[slot], claimant);
@@ -340,7 +340,7 @@ END_TEST
 START_TEST(the_importer_goes_on_with_the_heir_of_its_source)
 {
 	struct land l = land_new();
-	l.h->c->importing_from[25] = l.c;
+	view_set_importing(l.h->c, 25, l.c);
 	claim(&l, l.b, 25, 'z');
 	node_fixture_deliver(l.h, l.b);
 	ck_assert_uint_eq(l.h->c->owner[25], l.b); /* Valkey 8; Redis 7 passes over it */

@@ -529,7 +529,7 @@ START_TEST(a_deposed_primary_brings_back_no_slot_that_has_left)
 		slot_bitmap_set(&h->c->slot_flags.not_claiming, 100, i == MOVED_ON);
 		slot_bitmap_set(&h->c->slot_flags.exported, 100, i == MOVED_ON);
 		h->keys[100] = i == HAS_KEYS;
-		h->c->importing_from[100] = i == IS_OPEN ? owner : NODE_NONE;
+		view_set_importing(h->c, 100, i == IS_OPEN ? owner : NODE_NONE);
 		claims(primary, EPOCH, NEXT, slots_below(101));
 		ck_assert_uint_eq(h->c->owner[100], i < HAS_KEYS ? owner : 0);
 	}

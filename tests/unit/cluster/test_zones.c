@@ -197,7 +197,7 @@ set_obstacle(unsigned which, bool on)
 	h->facts.refuses_writes = bits & 2;
 	h->facts.is_busy = bits & 4;
 	h->c->config.replica_no_failover = bits & 8;
-	h->c->migrating_to[0] = bits & 16 ? SECOND : NODE_NONE;
+	view_set_migrating(h->c, 0, bits & 16 ? SECOND : NODE_NONE);
 	h->facts.offset = bits & 32 ? 99 : 100;
 	peers[FAR].flags = bits & 64 ? BUS_FAILBACK : 0;
 	h->c->config.failback_ms = bits & 128 ? 0 : DELAY_MS;

@@ -9,7 +9,8 @@
 static void
 check_slots(const struct cluster *c)
 {
-	uint32_t owned = 0;
+	const struct slot_bitmap served = slots_all_served_here(c);
+	uint32_t owned = 0, marked = 0, imports = 0;
 	for (unsigned slot = 0; slot < SLOT_COUNT; slot++) {
 		uint32_t owner = c->owner[slot];
 		ASSERT(owner == NODE_NONE || view_has(c, owner));
@@ -18,9 +19,16 @@ check_slots(const struct cluster *c)
 		ASSERT(c->migrating_to[slot] == NODE_NONE || view_has(c, c->migrating_to[slot]));
 		ASSERT(c->importing_from[slot] == NODE_NONE ||
 		       view_has(c, c->importing_from[slot]));
+		bool is_imported = c->importing_from[slot] != NODE_NONE;
+		bool is_marked = is_imported || c->migrating_to[slot] != NODE_NONE;
+		ASSERT(is_marked == slot_bitmap_has(&c->marked, slot));
+		ASSERT(slot_bitmap_has(&served, slot) ==
+		       (owner == 0 && slots_served_here(c, (uint16_t)slot)));
 		owned += owner != NODE_NONE;
+		marked += is_marked;
+		imports += is_imported;
 	}
-	ASSERT(owned == c->owned_count);
+	ASSERT(owned == c->owned_count && marked == c->marked_count && imports == c->import_count);
 }
 
 static uint32_t
