@@ -6,6 +6,7 @@
 #include "app/node/cluster/cluster_node.h"
 #include "app/node/cluster/deferred_effects.h"
 #include "app/node/cluster/notice_calls.h"
+#include "app/node/cluster/publish.h"
 #include "app/node/cluster/replies.h"
 #include "app/node/cluster/timeline.h"
 #include "app/sys/threads/activity.h"
@@ -66,6 +67,7 @@ struct cluster_node {
 	struct effects *effects;
 	const struct rte_memzone *slots_zone;
 	struct slot_table *slots;
+	struct published published;
 	struct gate *gate;
 	struct bus *bus;
 	int notice_fd;          /* notice_socket.h; negative: none */

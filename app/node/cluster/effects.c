@@ -98,11 +98,18 @@ effects_follow_pause(struct cluster_node *node)
 	node->pause_quiesce = effects_ask_quiesce(node);
 }
 
+static void
+publish_words(struct cluster_node *node)
+{
+	if (publish_slots(&node->published, node->slots, node->cluster, node->of.config))
+		effects_ask_quiesce(node);
+}
+
 void
 effects_publish(struct cluster_node *node)
 {
-	if (publish_slots(node->slots, node->cluster, node->of.config))
-		effects_ask_quiesce(node);
+	publish_endpoints(node->slots, node->cluster, node->of.config);
+	publish_words(node);
 }
 
 /* Logs at most once a second; INFO counts every dropped message. */
@@ -181,7 +188,10 @@ run(struct cluster_node *node, const struct effect *e)
 		send_frame(node, e);
 		break;
 	case EFFECT_SLOTS:
-		effects_publish(node);
+		if (e->number == SLOTS_ONLY)
+			publish_words(node);
+		else
+			effects_publish(node);
 		break;
 	case EFFECT_ROLE:
 		if (is_lost_promotion(node->cluster, e))

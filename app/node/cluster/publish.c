@@ -1,5 +1,5 @@
-/* app/node/cluster/publish.c - every change computes all 16384 words again, so that no change can
- * be missed. */
+/* app/node/cluster/publish.c - a word depends on its slot's owner and marks, on what is saved, and
+ * on our role. find_due() has a line for each of these. */
 #include "app/node/cluster/publish.h"
 
 #include <stdio.h>
@@ -88,20 +88,29 @@ endpoint_text(const struct cluster *c, const struct node *n, const struct servic
 }
 
 static void
+publish_endpoint(struct slot_table *t, const struct cluster *c, uint32_t node,
+		 const struct config *config)
+{
+	char text[SLOT_ENDPOINT_MAX];
+	if (!view_has(c, node))
+		return;
+	const struct node *n = &c->nodes[node];
+	endpoint_text(c, n, naming_of(c, n), config, text);
+	slot_table_set_endpoint(t, node, text);
+	slot_table_set_tls_port(t, node, node_client_port(n, !config->tls_cluster));
+	slot_table_set_lcore_ports(t, node, n->lcore_ports);
+}
+
+void
 publish_endpoints(struct slot_table *t, const struct cluster *c, const struct config *config)
 {
 	char text[SLOT_ENDPOINT_MAX];
 	uint32_t successor = SLOT_NODE_NONE;
 	for (uint32_t i = 0; i < c->high && i < SLOT_TABLE_NODES; i++) {
-		if (!c->nodes[i].in_use)
-			continue;
-		if (i != 0 && node_votes(&c->nodes[i]) &&
+		if (i != 0 && c->nodes[i].in_use && node_votes(&c->nodes[i]) &&
 		    node_id_equal(&c->nodes[i].shard_id, &c->nodes[0].shard_id))
 			successor = i;
-		endpoint_text(c, &c->nodes[i], naming_of(c, &c->nodes[i]), config, text);
-		slot_table_set_endpoint(t, i, text);
-		slot_table_set_tls_port(t, i, node_client_port(&c->nodes[i], !config->tls_cluster));
-		slot_table_set_lcore_ports(t, i, c->nodes[i].lcore_ports);
+		publish_endpoint(t, c, i, config);
 	}
 	if (successor != SLOT_NODE_NONE)
 		endpoint_text(c, &c->nodes[successor], nullptr, config, text);
@@ -122,8 +131,27 @@ publish_follows_config(const struct slot_table *t, const struct config *config)
 	return (slot_table_mode(t) & all) == mode_of_config(config);
 }
 
+/* Returns the slots whose words may differ from the table's, and brings p up to date. */
+static struct slot_bitmap
+find_due(struct published *p, struct cluster *c)
+{
+	const struct node *me = &c->nodes[0];
+	struct slot_bitmap due = view_take_touched(c), served = slots_all_served_here(c);
+	/* An unsaved slot stays due, since its word also depends on who has failed. */
+	for (unsigned byte = 0; byte < SLOT_BITMAP_SIZE; byte++)
+		due.bytes[byte] |= (uint8_t)((served.bytes[byte] ^ p->served.bytes[byte]) |
+					     (served.bytes[byte] ^ me->slots.bytes[byte]));
+	slot_bitmap_set(&due, p->closing_slot, true);
+	slot_bitmap_set(&due, c->closing_slot, true);
+	if (p->primary != me->primary || p->is_primary != node_is_primary(me))
+		slot_bitmap_add_all(&due, &c->marked); /* no other word depends on our role */
+	*p = (struct published){served, c->closing_slot, me->primary, node_is_primary(me)};
+	return due;
+}
+
 bool
-publish_slots(struct slot_table *t, const struct cluster *c, const struct config *config)
+publish_slots(struct published *p, struct slot_table *t, struct cluster *c,
+	      const struct config *config)
 {
 	const struct node *me = &c->nodes[0];
 	bool replica = node_is_replica(me), taken = false;
@@ -131,19 +159,25 @@ publish_slots(struct slot_table *t, const struct cluster *c, const struct config
 	/* A winner serves READONLY clients as before, until its slots are saved. */
 	uint32_t former = node_votes(me) && !persist_role_is_durable(c) ? atomic_load(&t->primary)
 									: SLOT_NODE_NONE;
-	publish_endpoints(t, c, config);
+	const struct slot_bitmap due = find_due(p, c);
+	uint32_t last = UINT32_MAX; /* the word that was written last */
 	if (replica && !(before & SLOT_MODE_REPLICA))
 		slot_table_set_mode(t, before | SLOT_MODE_STEPS_DOWN, me->primary);
-	for (unsigned slot = 0; slot < SLOT_COUNT; slot++) {
-		uint32_t old = slot_table_get(t, (uint16_t)slot);
-		uint32_t new = word_of(c, (uint16_t)slot, old, former);
+	for (uint16_t slot = 0; slot_bitmap_next(&due, &slot); slot++) {
+		uint32_t old = slot_table_get(t, slot);
+		uint32_t new = word_of(c, slot, old, former);
 		if (new == old)
 			continue;
+		if (new != last) { /* the nodes that it names may be new to the table */
+			publish_endpoint(t, c, slot_word_node(new), config);
+			publish_endpoint(t, c, slot_word_goes_to(new), config);
+		}
+		last = new;
 		taken = taken || !keeps_all(old, new);
 		if (goes_to_another_node(old, new))
 			atomic_store_explicit(&t->lost_at_us, c->now_ms * 1000,
 					      memory_order_relaxed);
-		slot_table_set(t, (uint16_t)slot, new);
+		slot_table_set(t, slot, new);
 	}
 	mode |= c->health.ok ? SLOT_MODE_OK : 0;
 	mode |= replica ? SLOT_MODE_REPLICA : 0;
