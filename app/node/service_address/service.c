@@ -55,9 +55,10 @@ struct address_service {
 	struct service_address chosen;  /* address is the part of it that we can serve */
 	enum holder_state obeyed;       /* by the stacks and the log */
 	struct service_address address; /* likewise */
-	struct packet_host host;        /* its MAC and that address */
-	bool is_shared;                 /* the kernel has the interface */
-	bool owes_announcement;         /* it waits for the kernel's route */
+	char texts[ADDRESS_FAMILIES][ADDRESS_TEXT_MAX]; /* of that address */
+	struct packet_host host;                        /* its MAC and that address */
+	bool is_shared;                                 /* the kernel has the interface */
+	bool owes_announcement;                         /* it waits for the kernel's route */
 	struct shared_address kernel;
 	struct client_tables tables;
 	/* These two have the places of choice.members. */
@@ -264,6 +265,8 @@ follow_choice(struct address_service *s)
 	obey(s, 0, nullptr);
 	s->chosen = s->choice.own.choice.address;
 	s->address = config_servable(s->of.config, &s->chosen);
+	for (enum address_family family = 0; family < ADDRESS_FAMILIES; family++)
+		address_text(used->of[family], s->texts[family]);
 	s->host.service = address_to_ipv4(used->of[ADDRESS_IPV4]);
 	s->host.service_ipv6 = used->of[ADDRESS_IPV6];
 	s->shared.heard_count = 0;
@@ -278,13 +281,13 @@ follow_choice(struct address_service *s)
 
 /* Clients get the IP version by which they know our own address. */
 static const char *
-ip_for_clients(const struct address_service *s, const struct cluster *c, char ip[ADDRESS_TEXT_MAX])
+ip_for_clients(const struct address_service *s, const struct cluster *c)
 {
 	const struct address *of = s->address.of;
 	bool is_ipv6 =
 		address_is_none(of[ADDRESS_IPV4]) ||
 		(strchr(c->nodes[0].ip, ':') != nullptr && !address_is_none(of[ADDRESS_IPV6]));
-	return address_text(of[is_ipv6 ? ADDRESS_IPV6 : ADDRESS_IPV4], ip);
+	return s->texts[is_ipv6 ? ADDRESS_IPV6 : ADDRESS_IPV4];
 }
 
 static void
@@ -293,7 +296,8 @@ note_use(struct address_service *s, const struct cluster *c)
 	const struct service_choice *used = &s->choice.own.choice;
 	struct service_use use = {.is_chosen = service_address_exists(&s->address)};
 	if (use.is_chosen && used->is_probed && !c->config.is_replica_set) {
-		ip_for_clients(s, c, use.endpoint.ip);
+		const char *ip = ip_for_clients(s, c);
+		memcpy(use.endpoint.ip, ip, strlen(ip));
 		memcpy(use.endpoint.name, used->name, sizeof(used->name));
 	}
 	s->use_is_new = memcmp(&use, &s->use, sizeof(use)) != 0;
@@ -316,14 +320,13 @@ run_holder(struct address_service *s, const struct cluster *c, bool is_primary,
 	   enum standing standing)
 {
 	bool is_used = service_address_exists(&s->address);
-	char ip[ADDRESS_TEXT_MAX];
 	struct holder_facts facts = {.now_us = s->now_us,
 				     .is_primary = is_primary,
 				     .may_speak = is_used && standing == STANDING_LEASED,
 				     .is_echoed = standing == STANDING_ECHOED,
 				     .is_probed = s->choice.own.choice.is_probed};
 	facts.is_taken =
-		facts.may_speak && !facts.is_probed && naming_is_taken(c, ip_for_clients(s, c, ip));
+		facts.may_speak && !facts.is_probed && naming_is_taken(c, ip_for_clients(s, c));
 	facts.may_speak &= !standing_awaits_predecessor(&s->handover, c, &s->choice,
 							facts.may_speak, s->now_us);
 	memcpy(s->host.mac.bytes, s->of.wire->port->mac, MAC_SIZE);
