@@ -172,6 +172,13 @@ bus_has_work(const struct bus *bus)
 	       (!STAILQ_EMPTY(&bus->paused) && !bus->of.inbox_is_full(bus->of.owner));
 }
 
+bool
+bus_polls(const struct bus *bus)
+{
+	return !STAILQ_EMPTY(&bus->resolving) || !STAILQ_EMPTY(&bus->publishing) ||
+	       !STAILQ_EMPTY(&bus->paused);
+}
+
 static void
 measure_memory(struct bus *bus)
 {

@@ -147,6 +147,8 @@ bool bus_is_behind(const struct bus *bus);
 uint64_t bus_memory(const struct bus *bus);
 /* Returns whether bus_ready() has left work that no event will announce. */
 bool bus_has_work(const struct bus *bus);
+/* Returns whether it waits for a host name, for a peer to take messages, or for the inbox. */
+bool bus_polls(const struct bus *bus);
 /* While hold is true, published messages stay in their outboxes. */
 void bus_hold_messages(struct bus *bus, bool hold);
 /* Returns the encoded message, valid until the next call with another msg; an empty span if there

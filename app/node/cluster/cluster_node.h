@@ -16,8 +16,8 @@
  * - Rule "Failed saves". A save that fails is tried again every DISK_RETRY_MS; until then nothing
  *   that depends on it is revealed. With cluster-config-save-behavior sync the node exits instead.
  * - Nothing here waits: not for the disk, not for a data lcore.
- * - A turn comes CLUSTER_NODE_REST_US after the one before, or sooner; any further delay counts
- *   as a stall (cluster_stalled()).
+ * - A turn comes CLUSTER_NODE_REST_US after the one before, or sooner; at a quiet node on kernel
+ *   sockets, within a tick (rest.c). Any further delay counts as a stall (cluster_stalled()).
  * It knows no mail and no client: the hooks are the control lcore's
  * (app/node/loop/control_calls.h). Only the control lcore may call, except where a function says
  * otherwise.
@@ -99,6 +99,7 @@ struct cluster_node_options {
 	/* The kernel chooses among the machine's addresses, so the bus shows ours (RULES.md
 	 * "Own address"). */
 	bool learns_address;
+	bool has_device; /* false: the kernel carries all connections */
 	/* Our host name in replica-set, which the node finds by itself. It is the default of
 	 * cluster-announce-hostname, so that the other members know which name is ours. */
 	char listed_name[SET_HOST_MAX];
@@ -138,11 +139,12 @@ const struct reply_cache *cluster_node_reply_cache(const struct cluster_node *no
 
 /* Call this once per control turn, between the stack's input and its output. */
 void cluster_node_turn(struct cluster_node *node, uint64_t now_us);
-/* Records how long a control turn took, without sleep. INFO shows the longest. */
+/* The second records how long a control turn took, without sleep. INFO shows the longest. */
+bool cluster_node_is_longest_turn(const struct cluster_node *node, uint64_t took_us);
 void cluster_node_turned(struct cluster_node *node, uint64_t took_us);
-/* These tell when the next turn is due (monotonic microseconds), and, before a sleep, whether work
+/* Before a sleep, these tell when the next turn is due (monotonic microseconds), and whether work
  * is waiting. */
-uint64_t cluster_node_next_at(const struct cluster_node *node);
+uint64_t cluster_node_begin_rest(struct cluster_node *node);
 bool cluster_node_waiting(const struct cluster_node *node);
 /* Returns false while publishers must wait, because the bus is behind or short of memory. */
 bool cluster_node_may_publish(const struct cluster_node *node);

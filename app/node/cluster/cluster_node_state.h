@@ -60,6 +60,11 @@ struct hold { /* hold.c */
 	uint64_t until_us; /* what the data lcores were told last */
 };
 
+struct settings_basis { /* from what cluster_settings() has made the cluster's configuration */
+	bool is_made, files_edited;
+	uint64_t version;
+};
+
 struct cluster_node {
 	struct cluster_node_options of;
 	struct allocator allocator;
@@ -78,8 +83,10 @@ struct cluster_node {
 	struct deferred deferred;
 	struct save save;
 	struct hold hold;
+	struct settings_basis settings;
 	struct replies replies;
 	uint64_t now_us, now_ms;
+	uint64_t rest_us; /* the limit of the sleep after the last turn; 0: there was none */
 	uint64_t full_logged, full_log_at_ms; /* see watch_node_limit() */
 	uint64_t unix_ms;                     /* the wall clock at now_ms; see set_time() */
 	uint64_t quiesce_asked, quiesce_answered;
@@ -149,6 +156,8 @@ void knock_turn(struct cluster_node *node);
 /* These return whether an original may run, and whether one does, so that this node must end. */
 bool knock_holds(const struct cluster_node *node);
 bool knock_has_found(const struct cluster_node *node);
+/* rest.c. Reports a late turn as a stall. Call it before the node gets the turn's time. */
+void rest_end(struct cluster_node *node, uint64_t now_us);
 /* hold.c. Call it after a turn's steps, before their beats leave. */
 void hold_turn(struct cluster_node *node);
 /* effects.c. Carries out the effects of the last step. */

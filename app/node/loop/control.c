@@ -1,9 +1,6 @@
 /* app/node/loop/control.c - the control loop: sleep until a frame of the bus, mail, a signal, a
  * deadline or the next tick.
  *
- * Control wakes at least every CONTROL_REST_US, because it polls a queue whose data lcore is
- * stuck in a long command.
- *
  * Signals are read from a signalfd that is part of what the loop waits for, so that no handler
  * exists and nothing needs to be async-signal-safe.
  */
@@ -32,11 +29,11 @@
 #include "app/sys/threads/crash.h"
 #include "app/sys/threads/log.h"
 
-#define CONTROL_CLOCK_US 1000000 /* wall clock is compared once a second */
-#define CONTROL_LOG_US   100000  /* log lines of data lcores wait at most this long */
-#define CONTROL_REST_US  CLUSTER_NODE_REST_US
-#define CONTROL_BURST    64
-#define CONTROL_MAILS    32 /* mails that are read in a turn */
+#define CONTROL_CLOCK_US  1000000 /* wall clock is compared once a second */
+#define CONTROL_LOG_US    100000  /* log lines of data lcores wait at most this long */
+#define CONTROL_SIGNAL_US 100000  /* signals wait at most this long while control never sleeps */
+#define CONTROL_BURST     64
+#define CONTROL_MAILS     32 /* mails that are read in a turn */
 
 static void
 signals_of_interest(sigset_t *set)
@@ -447,14 +444,11 @@ rest(struct local_node *node, uint64_t now_us)
 {
 	uint64_t sleep_us = CONTROL_LOG_US;
 	if (node->control_stack != NULL) {
-		uint64_t at = stack_next_at(node->control_stack);
-		uint64_t cluster_at = cluster_node_next_at(node->cluster);
-		at = cluster_at < at ? cluster_at : at;
+		uint64_t at = RTE_MIN(stack_next_at(node->control_stack),
+				      cluster_node_begin_rest(node->cluster));
 		if (node->address_service != NULL)
 			at = RTE_MIN(at, address_service_next_at(node->address_service));
 		sleep_us = at <= now_us ? 0 : at - now_us;
-		if (sleep_us > CONTROL_REST_US)
-			sleep_us = CONTROL_REST_US;
 	}
 	sleep_us = RTE_MIN(sleep_us, memory_watch_rest_us(node));
 	idle_wait(&node->control_idle, sleep_us, work_is_waiting, node);
@@ -473,8 +467,12 @@ preemptions(void)
 static void
 account(struct local_node *node, uint64_t started_us, long preempted_before)
 {
-	if (node->cluster != NULL && preemptions() == preempted_before)
-		cluster_node_turned(node->cluster, clock_now_us(&node->clock) - started_us);
+	if (node->cluster == NULL)
+		return;
+	uint64_t took_us = clock_now_us(&node->clock) - started_us;
+	if (cluster_node_is_longest_turn(node->cluster, took_us) &&
+	    preemptions() == preempted_before)
+		cluster_node_turned(node->cluster, took_us);
 }
 
 void
@@ -553,12 +551,26 @@ control_open(struct local_node *node)
 	return false;
 }
 
+/* A sleep reports the signalfd. An lcore that is too busy to sleep has to look for itself. */
+static bool
+may_have_signal(const struct local_node *node, uint64_t *due_us)
+{
+	uint64_t now_us = clock_now_us(&node->clock);
+	bool is_due = now_us >= *due_us;
+	if (is_due)
+		*due_us = now_us + CONTROL_SIGNAL_US;
+	return is_due || node->signal_pending ||
+	       idle_was_woken_by(&node->control_idle, node->signal_fd);
+}
+
 int
 control_run(struct local_node *node)
 {
+	uint64_t signals_due_us = 0;
 	control_begin(node);
 	while (node->stopped_count < node->data_count) {
-		read_signals(node, node->signal_fd);
+		if (may_have_signal(node, &signals_due_us))
+			read_signals(node, node->signal_fd);
 		control_turn(node);
 		risks_turn(node);
 		memory_watch_turn(node);

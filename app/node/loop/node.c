@@ -627,6 +627,7 @@ create_cluster(struct local_node *node, char error[NODE_ERROR_MAX])
 		.data_lcores = (uint8_t)node->data_count,
 		.bus_port = node->wire.owners.bus_port,
 		.learns_address = node->port->uses_kernel && !config_is_given(node->config, "ip"),
+		.has_device = port_has_device(node->port),
 		.config = node->config,
 		.clock = &node->clock,
 		.stack = node->control_stack,

@@ -4,6 +4,7 @@ import ctypes
 import glob
 import os
 import socket
+import time
 
 import pytest
 
@@ -78,3 +79,21 @@ def test_a_slow_command_raises_suspicion_only_after_the_node_timeout():
     options = ["--cluster-node-timeout", "2000", "--enable-debug-command", "yes"]
     with Cluster(3, options=options) as lab:
         a_command_that_sleeps(lab)
+
+
+def test_a_quiet_node_on_kernel_sockets_sleeps_from_tick_to_tick(monkeypatch):
+    """A busy machine can only lower the number of its sleeps."""
+    def sleeps():
+        with open(f"/proc/{pid}/task/{pid}/status", encoding="ascii") as status:
+            return int(status.read().split("\nvoluntary_ctxt_switches:")[1].split()[0])
+
+    def is_quiet_for_a_second():
+        before, began = sleeps(), time.monotonic()
+        time.sleep(1)
+        return sleeps() - before < 50 * (time.monotonic() - began)
+
+    monkeypatch.setenv("POLLIS_SHAPE", "kernel")
+    with Cluster(1, options=["--cluster-node-timeout", "15000"]) as lab:
+        pid = lab.processes[1].pid
+        lab.form({1: (0, 16383)})
+        wait_until(is_quiet_for_a_second, "the control lcore sleeps for longer than 20 ms", 20)
