@@ -1,5 +1,5 @@
 /* app/sys/memory/arena.c - uses jemalloc's non-standard interface (mallocx) with an explicit arena
- * and thread cache. */
+ * and thread cache. Long values take their pages straight from the pool. */
 #include "app/sys/memory/arena.h"
 
 #include <errno.h>
@@ -23,6 +23,11 @@
 #define SMALL_MAX   1024u
 #define SIZE_STEP   8u                /* divides all size classes */
 #define TRIM_BYTES  ((size_t)8 << 20) /* freed since the cache was last emptied */
+/* jemalloc's size classes are up to 25 % apart, and in a hugepage the unused end of one is
+ * resident. So values between these sizes are *direct*: they take whole pages of the pool. For
+ * shorter ones the classes are as close. Longer ones need them to grow in few steps. */
+#define DIRECT_ABOVE ((size_t)32 << 10)
+#define DIRECT_MAX   ((size_t)4 << 20)
 /* The overdraft gets more addresses than its size, for gaps and for jemalloc's metadata. */
 #define OVERDRAFT_SPACE     2u
 #define OVERDRAFT_SPACE_MIN ((size_t)16 << 20)
@@ -32,13 +37,16 @@
 
 /* jemalloc would otherwise ask for ever larger extents, and keep what it does not need of them.
  * It would also create an arena at a thread's first malloc(), and crash if a limit refuses that.
+ * And it would add a page to each allocation of 16 KB or more, to begin it at a random cache line.
  * NOLINTNEXTLINE(cppcoreguidelines-avoid-non-const-global-variables): jemalloc declares it */
-__attribute__((used, visibility("default"))) const char *malloc_conf = "retain:false,narenas:1";
+__attribute__((used, visibility("default"))) const char *malloc_conf =
+	"retain:false,narenas:1,cache_oblivious:false";
 
 struct arena {
 	extent_hooks_t hooks; /* must be first: jemalloc passes its address to the hooks */
 	struct page_user pages;
 	_Atomic size_t overdrawn; /* bytes that its allocators have in the overdraft */
+	_Atomic size_t direct;    /* bytes of its pages that jemalloc does not know */
 	unsigned index;
 	bool has_mapped; /* some metadata is not from the pool, so the arena is never destroyed */
 	size_t query[3]; /* the MIB of experimental.utilization.query */
@@ -162,6 +170,52 @@ static const extent_hooks_t hooks_template = {
 	.merge = extent_merge,
 };
 
+/* ---- direct allocations ---- */
+
+static inline bool
+is_direct(const struct cache *cache, size_t size)
+{
+	return __builtin_expect(size > DIRECT_ABOVE, false) && size <= DIRECT_MAX &&
+	       cache->arena->pages.reserve == NULL;
+}
+
+static size_t
+whole_pages(size_t size)
+{
+	return RTE_ALIGN_CEIL(size, EXTENT_PAGE);
+}
+
+static NOINLINE void *
+take_direct(struct arena *arena, size_t size)
+{
+	void *at = pages_take(&arena->pages, NULL, whole_pages(size), EXTENT_PAGE);
+	arena->direct += at != NULL ? whole_pages(size) : 0;
+	return at;
+}
+
+static NOINLINE void
+give_direct(struct arena *arena, void *at, size_t size)
+{
+	arena->direct -= whole_pages(size);
+	pages_give(&arena->pages, at, whole_pages(size));
+}
+
+/* These two work as mallocx() and sdallocx(), for any size. */
+static inline void *
+take(const struct cache *cache, size_t size, int flags)
+{
+	return is_direct(cache, size) ? take_direct(cache->arena, size) : mallocx(size, flags);
+}
+
+static inline void
+give(const struct cache *cache, void *at, size_t size, int flags)
+{
+	if (is_direct(cache, size))
+		give_direct(cache->arena, at, size);
+	else
+		sdallocx(at, size, flags);
+}
+
 /* ---- the closed area ---- */
 
 static int
@@ -197,9 +251,11 @@ free_plugs(void)
 }
 
 static void *
-alloc_outside_area(size_t size, int flags)
+alloc_outside_area(const struct cache *cache, size_t size, int flags)
 {
 	void *at;
+	if (is_direct(cache, size))
+		return take_direct(cache->arena, size);
 	while ((at = mallocx(size, flags)) != NULL && pages_are_in_area(at, size))
 		plug(at);
 	return at;
@@ -294,7 +350,7 @@ place_of_overdrawn(const struct allocator *a, size_t size)
 {
 	if (allocator_is_exhausted(a))
 		return NULL;
-	void *place = alloc_outside_area(size, without_cache(a->state));
+	void *place = alloc_outside_area(a->state, size, without_cache(a->state));
 	if (place == NULL) {
 		size_t longest = atomic_load(&overdraft.stuck); /* one lcore at a time moves */
 		atomic_store(&overdraft.stuck, RTE_MAX(longest, nallocx(size, 0)));
@@ -308,8 +364,9 @@ static size_t
 arena_usable(const struct allocator *a, size_t size)
 {
 	const struct cache *cache = a->state;
-	return size - 1 < SMALL_MAX ? cache->usable[(size - 1) / SIZE_STEP]
-				    : nallocx(size, cache->flags);
+	if (size - 1 < SMALL_MAX)
+		return cache->usable[(size - 1) / SIZE_STEP];
+	return is_direct(cache, size) ? whole_pages(size) : nallocx(size, cache->flags);
 }
 
 /* first is what jemalloc has returned: NULL, or a place in the closed area. */
@@ -318,25 +375,27 @@ alloc_again(struct allocator *a, void *first, size_t size)
 {
 	struct cache *cache = a->state;
 	void *at = NULL;
+	if (first != NULL && is_direct(cache, size))
+		return first; /* the area has been closed since */
 	if (first != NULL) {
 		plug(first);
-		at = alloc_outside_area(size, cache->flags);
+		at = alloc_outside_area(cache, size, cache->flags);
 	}
 	if (at == NULL)
 		at = overdraw(a, size);
 	while (at == NULL && a->overdraws != OVERDRAW_NONE && a->reclaim != NULL &&
 	       a->reclaim(a->reclaimer, size)) {
-		at = alloc_outside_area(size, cache->flags);
+		at = alloc_outside_area(cache, size, cache->flags);
 		at = at != NULL ? at : overdraw(a, size);
 	}
-	return at == NULL && gives_up_area(a, size) ? mallocx(size, cache->flags) : at;
+	return at == NULL && gives_up_area(a, size) ? take(cache, size, cache->flags) : at;
 }
 
 static void *
 arena_alloc(struct allocator *a, size_t size)
 {
 	struct cache *cache = a->state;
-	void *at = mallocx(size, cache->flags);
+	void *at = take(cache, size, cache->flags);
 	if (at == NULL || pages_are_in_area(at, size))
 		at = alloc_again(a, at, size);
 	if (at != NULL)
@@ -354,7 +413,7 @@ arena_release(struct allocator *a, void *at, size_t size)
 	if (overdraft_contains(at))
 		repay(cache->arena, at, size);
 	else
-		sdallocx(at, size, cache->flags);
+		give(cache, at, size, cache->flags);
 }
 
 /* What experimental.utilization.query returns about the slab of an allocation. */
@@ -389,9 +448,10 @@ arena_place(struct allocator *a, void *at, size_t size)
 	const struct cache *cache = a->state;
 	if (overdraft_contains(at))
 		return place_of_overdrawn(a, size);
-	bool leaves = pages_are_in_area(at, size) ? size < pages_area_size()
-						  : is_in_sparse_slab(cache->arena, at);
-	return leaves ? alloc_outside_area(size, without_cache(cache)) : NULL;
+	bool leaves = pages_are_in_area(at, size)
+			      ? size < pages_area_size()
+			      : !is_direct(cache, size) && is_in_sparse_slab(cache->arena, at);
+	return leaves ? alloc_outside_area(cache, size, without_cache(cache)) : NULL;
 }
 
 static void *
@@ -405,18 +465,19 @@ arena_move(struct allocator *a, void *at, size_t size)
 	if (overdraft_contains(at))
 		repay(cache->arena, at, size);
 	else
-		sdallocx(at, size, without_cache(cache));
+		give(cache, at, size, without_cache(cache));
 	return moved;
 }
 
-/* jemalloc may pad a long allocation with one of its pages, and begin it anywhere in the first. */
+/* Before version 5.3, jemalloc pads a long allocation with one of its pages, and begins it anywhere
+ * in the first. */
 static bool
 arena_grows_in_place(const struct allocator *a, void *at, size_t old_size, size_t size)
 {
 	const struct cache *cache = a->state;
 	struct utilization u;
-	if (overdraft_contains(at) || pages_are_in_area(at, size) ||
-	    !query_utilization(cache->arena, at, &u))
+	if (overdraft_contains(at) || pages_are_in_area(at, size) || is_direct(cache, old_size) ||
+	    is_direct(cache, size) || !query_utilization(cache->arena, at, &u))
 		return false;
 	size_t usable = nallocx(old_size, 0), page = RTE_MAX(u.size - usable, EXTENT_PAGE);
 	uint8_t *first = RTE_PTR_ALIGN_FLOOR(at, page);
@@ -441,13 +502,16 @@ arena_resize(struct allocator *a, void *at, size_t old_size, size_t size)
 	if (at == NULL)
 		return arena_alloc(a, size);
 	void *moved = NULL;
-	if (!overdraft_contains(at))
+	size_t from = arena_usable(a, old_size), to = arena_usable(a, size);
+	if (overdraft_contains(at))
+		moved = resize_overdrawn(a, at, old_size, size) ? at : NULL;
+	else if (is_direct(cache, old_size) || is_direct(cache, size))
+		moved = from == to ? at : NULL;
+	else
 		moved = rallocx(at, size, cache->flags);
-	else if (resize_overdrawn(a, at, old_size, size))
-		moved = at;
 	if (moved == NULL)
 		return resize_by_copy(a, at, old_size, size);
-	a->used += nallocx(size, cache->flags) - nallocx(old_size, cache->flags);
+	a->used += to - from;
 	return pages_are_in_area(moved, size) ? arena_move(a, moved, size) : moved;
 }
 
@@ -481,7 +545,7 @@ arena_active(const struct allocator *a, bool refresh)
 		return allocator_mapped(a);
 	mib[2] = arena->index;
 	return mallctlbymib(mib, count, &pages, &size, NULL, 0) == 0
-		       ? pages * page_size + allocator_overdrawn(a)
+		       ? pages * page_size + arena->direct + allocator_overdrawn(a)
 		       : allocator_mapped(a);
 }
 
