@@ -32,9 +32,25 @@ builder_begin(struct builder *b, struct allocator *a, const struct collection_ru
 			      .unnamed = type == VALUE_SET,
 			      .batch_count = mode == BUILD_IN_STEPS ? STEP_COUNT : BATCH_COUNT,
 			      .batch_bytes = mode == BUILD_IN_STEPS ? STEP_BYTES : BATCH_BYTES};
-	if (type == VALUE_LIST) /* it needs no sorting, so a batch may as well fit in the cache */
-		b->batch_count = STEP_COUNT;
+	if (b->c == NULL || type != VALUE_LIST)
+		return b->c != NULL;
+	b->filler = a->alloc(a, sizeof(*b->filler));
+	if (b->filler != NULL)
+		tree_fill_begin(b->filler, a, &b->c->items, 0);
+	else
+		builder_free(b);
 	return b->c != NULL;
+}
+
+static void
+free_temporary(struct builder *b)
+{
+	staging_free(&b->batch, b->allocator);
+	if (b->filler == NULL)
+		return;
+	tree_fill_abandon(b->filler);
+	b->allocator->release(b->allocator, b->filler, sizeof(*b->filler));
+	b->filler = NULL;
 }
 
 void
@@ -42,7 +58,7 @@ builder_free(struct builder *b)
 {
 	if (b->c == NULL)
 		return;
-	staging_free(&b->batch, b->allocator);
+	free_temporary(b);
 	collection_destroy(b->allocator, b->c);
 	b->c = NULL;
 }
@@ -271,14 +287,13 @@ end_first_batch(struct builder *b)
 static enum put_result
 write_batch(struct builder *b)
 {
-	struct tree *items = &b->c->items;
 	enum put_result result;
+	if (b->filler != NULL)
+		return tree_fill_end(b->filler) ? PUT_NEW : PUT_FULL;
 	if (b->batch.count == 0)
 		return PUT_NEW;
 	choose_encoding(b);
-	if (b->c->type == VALUE_LIST) {
-		result = fill(b, items, items->count) ? PUT_NEW : PUT_FULL;
-	} else if (b->written) {
+	if (b->written) {
 		result = merge(b);
 	} else if (is_checked_late(b) && has_repeats(&b->batch)) {
 		result = PUT_OLD;
@@ -296,7 +311,7 @@ builder_end(struct builder *b, struct collection **c)
 	enum put_result result = write_batch(b);
 	*c = result == PUT_NEW ? b->c : NULL;
 	if (*c != NULL) {
-		staging_free(&b->batch, b->allocator);
+		free_temporary(b);
 		b->c = NULL;
 	}
 	builder_free(b);
@@ -355,11 +370,11 @@ builder_add(struct builder *b, struct span name, struct span value)
 {
 	struct item item = {.name = name, .value = value};
 	int64_t number = 0;
+	if (b->filler != NULL)
+		return tree_fill_texts(b->filler, &name, 1) ? PUT_NEW : PUT_FULL;
 	enum put_result result = make_room(b);
 	if (result != PUT_NEW)
 		return result;
-	if (b->c->type == VALUE_LIST)
-		return stage_as(b, NULL, &item, 0);
 	if (puts_singly(b))
 		return collection_put(b->allocator, b->rules, b->c, name, value);
 	if (b->unnamed && !name_numbers(b))
@@ -383,7 +398,7 @@ are_unique(const struct builder *b, const struct span *texts, uint32_t items, ui
 }
 
 /* Returns whether these texts can go straight into leaves, without a batch: they are all the
- * expected items of a list, a small set or a small hash, and neither long nor repeated. */
+ * expected items of a small set or a small hash, and neither long nor repeated. */
 static bool
 is_ready_made(const struct builder *b, const struct span *texts, uint32_t count)
 {
@@ -397,8 +412,6 @@ is_ready_made(const struct builder *b, const struct span *texts, uint32_t count)
 		longest = texts[i].len > longest ? texts[i].len : longest;
 	if (longest > ITEM_INLINE_MAX)
 		return false;
-	if (b->c->type == VALUE_LIST)
-		return true;
 	bool is_small = b->c->type == VALUE_HASH
 				? items <= SMALL_MAX && items <= r->hash_entries_max &&
 					  longest <= r->hash_value_max
@@ -416,8 +429,7 @@ write_ready_made(struct builder *b, const struct span *texts, uint32_t items)
 		b->c->encoding = ENCODING_HASHTABLE;
 		t->shape = by_position;
 	}
-	if (b->c->type != VALUE_LIST)
-		end_first_batch(b);
+	end_first_batch(b);
 	tree_fill_begin(&filler, b->allocator, t, t->count);
 	return tree_fill_texts(&filler, texts, items) && tree_fill_end(&filler);
 }
@@ -426,6 +438,8 @@ enum put_result
 builder_add_all(struct builder *b, const struct span *texts, uint32_t count)
 {
 	bool is_hash = b->c->type == VALUE_HASH;
+	if (b->filler != NULL)
+		return tree_fill_texts(b->filler, texts, count) ? PUT_NEW : PUT_FULL;
 	if (is_ready_made(b, texts, count))
 		return write_ready_made(b, texts, is_hash ? count / 2 : count) ? PUT_NEW : PUT_FULL;
 	for (uint32_t i = 0; i < count; i += 1 + is_hash) {

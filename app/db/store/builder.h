@@ -3,7 +3,7 @@
  *     builder_begin() --> builder_add*() ... --> builder_end()    or at any time builder_free()
  *
  * The items are collected in a batch, sorted, and written as whole leaves. What does not fit in the
- * first batch is inserted into the trees.
+ * first batch is inserted into the trees. The elements of a list go straight into leaves.
  *
  * - The result has the items and the encoding that single insertions would give, and in a small
  *   hash their order.
@@ -39,6 +39,7 @@ struct builder {
 	uint64_t expected;    /* items */
 	size_t longest;       /* name or value */
 	struct staging batch;
+	struct tree_filler *filler; /* a list has this instead */
 };
 
 /* Returns false if there is no memory. type must not be VALUE_STREAM. */

@@ -5,8 +5,8 @@
  *     hash, set  small   items: by position, linear search          (listpack in Valkey)
  *                else    items: by hash of the name, then name
  *     intset             items: by number, as integers of the bytes that the longest one needs
- *     zset       small   scores: by score, then name; names by linear search. Scores have four
- *                        bytes as long as all are integers
+ *     zset       small   scores: by score, then name; names by linear search. While all scores are
+ *                        integers, they have the bytes that the longest one needs
  *                else    scores, and items: by hash of the name, with the score as value
  *     timed hash small   items: by expire time, then name; names by linear search (field_times.h)
  *                else    items: by hash of the name, and their times beside it (time_index.h)

@@ -16,7 +16,7 @@ static const struct shape by_position = {0}, pairs = {.has_value = 1},
 			  by_hash = {.key_size = 4, .scattered = 1},
 			  pairs_by_hash = {.key_size = 4, .has_value = 1, .scattered = 1},
 			  pairs_by_time = {.key_size = 6, .has_value = 1},
-			  integer_scores = {.key_size = 4, .key_form = KEY_SCORE},
+			  integer_scores = {.key_size = 2, .key_form = KEY_SCORE},
 			  small_scores = {.key_size = 8},
 			  large_scores = {.key_size = 8, .scattered = 1};
 
@@ -76,10 +76,12 @@ shape_with_number(struct shape shape, int64_t number)
 	return shape;
 }
 
-/* A score that is no 32-bit integer converts all scores to the eight-byte form. */
+/* A score that is no integer of up to seven bytes converts all scores to the eight-byte form. */
 static inline struct shape
 shape_with_score(struct shape shape, double score)
 {
-	bool fits = score >= INT32_MIN && score <= INT32_MAX && score == (int32_t)score;
-	return shape.key_form == KEY_SCORE && !fits ? small_scores : shape;
+	if (shape.key_form != KEY_SCORE)
+		return shape;
+	bool fits = score > -0x1p55 && score < 0x1p55 && score == (double)(int64_t)score;
+	return fits ? shape_with_number(shape, (int64_t)score) : small_scores;
 }

@@ -15,7 +15,9 @@
 #define BLOB_PREFETCH_MAX 512u /* bytes; the hardware prefetches the rest of a longer one */
 #define INLINE_COMPARED   16u  /* bytes of two names; most differ within them */
 
-static_assert(ITEM_INLINE_MAX < LEAF_BLOB, "a length is one byte");
+static_assert(ITEM_INLINE_MAX < LEAF_LONG, "a length is one byte");
+static_assert(sizeof(struct tree_node) + 2 * (size_t)(2 + 1 + 2 + ITEM_LONG_MAX) <= LEAF_WIDE_MAX,
+	      "any two items must fit in a wide leaf");
 static_assert(sizeof(struct tree_node) +
 			      LEAF_ITEMS_MIN * (size_t)(8 + 2 + 2 * (1 + ITEM_INLINE_MAX)) <=
 		      LEAF_MAX,
@@ -55,7 +57,9 @@ name_compare(struct span a, struct span b)
 static size_t
 text_size(struct span text, const struct blob *blob)
 {
-	return blob != NULL ? sizeof(blob) : text.len;
+	if (blob != NULL)
+		return sizeof(blob);
+	return text.len + (text.len > ITEM_INLINE_MAX ? sizeof(uint16_t) : 0);
 }
 
 static inline size_t
@@ -79,22 +83,32 @@ leaf_packed_size(const struct tree_node *leaf)
 	return sizeof(*leaf) + (size_t)leaf->count * leaf->place_size + leaf->live;
 }
 
+size_t
+leaf_packed_size_as(const struct tree_node *leaf, struct shape shape)
+{
+	return sizeof(*leaf) + leaf->count * leaf_place_size(shape) + leaf->live;
+}
+
+struct shape
+leaf_least_shape(const struct tree_node *leaf)
+{
+	if (leaf_max(leaf->shape) != LEAF_WIDE_MAX)
+		return leaf->shape;
+	for (unsigned i = 0; i < leaf->count; i++)
+		if (*leaf_lengths_at(leaf, i) == LEAF_LONG)
+			return leaf->shape;
+	return leaf_packed_size_as(leaf, (struct shape){0}) <= LEAF_MAX ? (struct shape){0}
+									: leaf->shape;
+}
+
 struct tree_node *
 leaf_create(struct allocator *a, struct shape shape, size_t size)
 {
-	ASSERT(size <= LEAF_MAX);
 	size_t real = a->usable(a, size);
-	if (real > LEAF_MAX)
-		real = LEAF_MAX;
-	struct tree_node *leaf = a->alloc(a, real);
-	if (leaf == NULL)
-		return NULL;
-	*leaf = (struct tree_node){.references = 1,
-				   .size = (uint16_t)real,
-				   .shape = shape,
-				   .low = (uint16_t)real,
-				   .place_size = (uint8_t)leaf_place_size(shape)};
-	return leaf;
+	if (real > leaf_max(shape))
+		real = leaf_max(shape);
+	void *at = a->alloc(a, real);
+	return at != NULL ? leaf_init(at, shape, real) : NULL;
 }
 
 /* ---- places ---- */
@@ -170,6 +184,11 @@ leaf_texts_size(const struct tree_node *leaf, unsigned from, unsigned to)
 	const unsigned lengths = leaf_lengths(leaf->shape);
 	const uint8_t *at = leaf_lengths_at(leaf, from);
 	size_t size = 0;
+	if (leaf_max(leaf->shape) == LEAF_WIDE_MAX) {
+		for (; from < to; from++)
+			size += leaf_own_size(leaf, from);
+		return size;
+	}
 	if (lengths == leaf->place_size && !leaf->had_blobs)
 		return lengths_sum(at, (size_t)(to - from) * lengths);
 	if (lengths == 1 && !leaf->had_blobs) {
@@ -217,10 +236,14 @@ texts_at(const struct tree_node *leaf, const uint8_t *lengths, size_t skip)
 static inline const uint8_t *
 text_read(const uint8_t *at, uint8_t length, struct span *text, struct blob **blob)
 {
-	if (length != LEAF_BLOB) {
+	*blob = NULL;
+	if (length <= ITEM_INLINE_MAX) {
 		*text = (struct span){at, length};
-		*blob = NULL;
 		return at + length;
+	}
+	if (length == LEAF_LONG) {
+		*text = (struct span){at + sizeof(uint16_t), load_le16(at)};
+		return text->at + text->len;
 	}
 	memcpy(blob, at, sizeof(*blob));
 	*text = (struct span){blob_bytes(*blob), (*blob)->len};
@@ -236,8 +259,12 @@ text_write(uint8_t *at, uint8_t *length, struct span text, struct blob *blob)
 		memcpy(at, &blob, sizeof(blob));
 		return at + sizeof(blob);
 	}
-	DASSERT(text.len <= ITEM_INLINE_MAX);
 	*length = (uint8_t)text.len;
+	if (text.len > ITEM_INLINE_MAX) {
+		*length = LEAF_LONG;
+		store_le16(at, (uint16_t)text.len);
+		at += sizeof(uint16_t);
+	}
 	if (text.len > 0)
 		memcpy(at, text.at, text.len);
 	return at + text.len;
@@ -348,7 +375,7 @@ leaf_texts(const struct tree_node *leaf, unsigned from, size_t skip, unsigned co
 		return 0;
 	for (unsigned i = 0; i < count; i++, lengths += leaf->place_size) {
 		size_t name = lengths[0], value = shape.has_value ? lengths[1] : 0;
-		if (name == LEAF_BLOB || value == LEAF_BLOB)
+		if (name > ITEM_INLINE_MAX || value > ITEM_INLINE_MAX)
 			return i;
 		at = shape.scattered ? texts_at(leaf, lengths, 0) : at - name - value;
 		if (wanted & LEAF_NAMES)
@@ -479,7 +506,7 @@ pass_any(const struct tree_node *leaf, unsigned from, size_t *skip, unsigned cou
 		const uint8_t *lengths = leaf_lengths_at(leaf, index);
 		size_t size = leaf_lengths_size(leaf->shape, lengths);
 		*skip -= backwards && i > 0 ? size : 0;
-		if ((*lengths == name.len || *lengths == LEAF_BLOB) &&
+		if ((*lengths == name.len || *lengths > ITEM_INLINE_MAX) &&
 		    span_equal(leaf_item(leaf, index, *skip).name, name))
 			return i;
 		*skip += backwards ? 0 : size;
@@ -521,6 +548,7 @@ write_item(struct tree_node *leaf, unsigned index, uint8_t *at, size_t texts,
 	const uint16_t low = (uint16_t)(leaf->low - texts);
 	uint8_t *place = place_at(leaf, index);
 	uint8_t *lengths = place + leaf->place_size - leaf_lengths(shape);
+	DASSERT(!item_is_long(item) || leaf_max(shape) == LEAF_WIDE_MAX);
 	leaf->low = low;
 	leaf->live = (uint16_t)(leaf->live + texts);
 	leaf->count++;
@@ -589,7 +617,7 @@ leaf_remove(struct tree_node *leaf, unsigned index, size_t skip, unsigned count)
 /* Copies the texts of places that have just been appended to a leaf with scattered texts. Those of
  * a whole leaf without holes are copied together. */
 static void
-append_scattered(struct tree_node *to, const struct tree_node *from, unsigned count)
+append_scattered(struct tree_node *to, const struct tree_node *from, unsigned first, unsigned count)
 {
 	const struct shape shape = to->shape;
 	const size_t place = to->place_size;
@@ -606,7 +634,7 @@ append_scattered(struct tree_node *to, const struct tree_node *from, unsigned co
 		uint16_t offset;
 		memcpy(&offset, at, sizeof(offset));
 		if (!whole) {
-			size_t size = leaf_lengths_size(shape, at + sizeof(offset));
+			size_t size = leaf_own_size(from, first + i);
 			ASSERT(low >= places_end + size);
 			low -= size;
 			memcpy((uint8_t *)to + low, (const uint8_t *)from + offset, size);
@@ -618,15 +646,29 @@ append_scattered(struct tree_node *to, const struct tree_node *from, unsigned co
 	to->low = (uint16_t)low;
 }
 
+static NOINLINE void
+append_singly(struct tree_node *to, const struct tree_node *from, unsigned first, unsigned count)
+{
+	struct leaf_walk w = {.next = first, .skip = leaf_skip(from, first)};
+	while (w.next < first + count && leaf_walk(from, &w)) {
+		bool fits = leaf_push(to, &w.item);
+		ASSERT(fits);
+	}
+}
+
 void
 leaf_append(struct tree_node *to, const struct tree_node *from, unsigned first, unsigned count)
 {
+	if (to->shape.scattered != from->shape.scattered) {
+		append_singly(to, from, first, count);
+		return;
+	}
 	size_t skip = leaf_skip(from, first), texts = leaf_skip(from, first + count) - skip;
 	size_t places = (size_t)count * to->place_size;
 	ASSERT(leaf_free(to) >= places + texts);
 	memcpy(place_at(to, to->count), place_at(from, first), places);
 	if (to->shape.scattered) {
-		append_scattered(to, from, count);
+		append_scattered(to, from, first, count);
 	} else {
 		to->low = (uint16_t)(to->low - texts);
 		to->live = (uint16_t)(to->live + texts);

@@ -14,8 +14,11 @@
  * collections, whose leaves are seldom in a cache, they are scattered instead: in the order in
  * which they were added, with an offset in each place.
  *
- * - A leaf is never larger than LEAF_MAX. Any LEAF_ITEMS_MIN items fit in one, however long their
- *   texts are.
+ * A leaf of a list is *wide* if it has a long element. Its texts are then scattered, and such an
+ * element has LEAF_LONG in its place, and a length of two bytes before its text.
+ *
+ * - A leaf is never larger than leaf_max(). Any LEAF_ITEMS_MIN items fit in one, however long their
+ *   texts are, and any two in a wide one.
  * - Removing an item leaves a hole in scattered texts. leaf_append() does not copy holes.
  * A leaf is also a node of a tree (tree.h), which counts its references.
  */
@@ -25,12 +28,16 @@
 
 #include "app/db/store/allocator.h"
 #include "app/db/store/blob.h"
+#include "proto/base/bytes.h"
 #include "proto/base/span.h"
 
 #define LEAF_MAX        4096u
+#define LEAF_WIDE_MAX   8192u
 #define LEAF_ITEMS_MIN  7u
-#define ITEM_INLINE_MAX 250u /* longer names and values are stored in blobs */
-#define LEAF_BLOB       255u /* in place of a length: the text is a blob */
+#define ITEM_INLINE_MAX 250u  /* longer names and values are stored in blobs */
+#define ITEM_LONG_MAX   4080u /* the same for the elements of a list */
+#define LEAF_LONG       254u  /* in place of a length: the text begins with it */
+#define LEAF_BLOB       255u  /* in place of a length: the text is a blob */
 
 enum key_form {
 	KEY_PLAIN,
@@ -55,6 +62,26 @@ shape_is_by_hash(struct shape shape)
 	return shape.scattered && shape.key_size == sizeof(uint32_t);
 }
 
+/* Returns whether items have only a name and a position, so that leaves may be wide. */
+static inline bool
+shape_is_of_list(struct shape shape)
+{
+	return shape.key_size == 0 && !shape.has_value;
+}
+
+/* Returns whether it is that of a list or a small collection, in which memory counts most. */
+static inline bool
+shape_is_compact(struct shape shape)
+{
+	return shape.key_size == 0 || !(shape.scattered || shape.has_value);
+}
+
+static inline size_t
+leaf_max(struct shape shape)
+{
+	return shape.key_size == 0 && shape.scattered ? LEAF_WIDE_MAX : LEAF_MAX;
+}
+
 struct item {
 	uint64_t key;
 	struct span name, value;
@@ -62,6 +89,13 @@ struct item {
 	 * have a blob for a text of any length. */
 	struct blob *name_blob, *value_blob;
 };
+
+/* Returns whether an item that has got its blobs needs a wide leaf. */
+static inline bool
+item_is_long(const struct item *item)
+{
+	return item->name.len > ITEM_INLINE_MAX && item->name_blob == NULL;
+}
 
 struct tree_node {
 	_Atomic uint32_t references;
@@ -106,8 +140,25 @@ leaf_free(const struct tree_node *leaf)
 size_t leaf_item_size(struct shape shape, const struct item *item);
 /* Returns how large a new leaf with the same items would be. */
 size_t leaf_packed_size(const struct tree_node *leaf);
-/* Returns an empty leaf with one reference and at least size bytes, header included; size <=
- * LEAF_MAX. Returns NULL if there is no memory. */
+/* Does the same for one with another shape. They may differ only in being wide. */
+size_t leaf_packed_size_as(const struct tree_node *leaf, struct shape shape);
+/* Returns the shape for a copy of the leaf, which is wide only if that is necessary. */
+struct shape leaf_least_shape(const struct tree_node *leaf);
+/* Makes an empty leaf with one reference of size bytes at this address, and returns it. */
+static inline struct tree_node *
+leaf_init(void *at, struct shape shape, size_t size)
+{
+	struct tree_node *leaf = at;
+	*leaf = (struct tree_node){.references = 1,
+				   .size = (uint16_t)size,
+				   .shape = shape,
+				   .low = (uint16_t)size,
+				   .place_size = (uint8_t)leaf_place_size(shape)};
+	return leaf;
+}
+
+/* Returns an empty leaf with one reference and at least size bytes, header included, or with
+ * leaf_max() if that is less. Returns NULL if there is no memory. */
 [[nodiscard]] struct tree_node *leaf_create(struct allocator *a, struct shape shape, size_t size);
 
 /* ---- one item ---- */
@@ -119,7 +170,8 @@ leaf_lengths_at(const struct tree_node *leaf, unsigned index)
 	return leaf->bytes + (index + (size_t)1) * leaf->place_size - leaf_lengths(leaf->shape);
 }
 
-/* Returns the bytes that texts with these lengths take in a leaf. A blob takes a pointer's. */
+/* Returns the bytes that texts with these lengths take in a leaf that is not wide. A blob takes a
+ * pointer's. */
 static inline size_t
 leaf_lengths_size(struct shape shape, const uint8_t *lengths)
 {
@@ -133,7 +185,11 @@ leaf_lengths_size(struct shape shape, const uint8_t *lengths)
 static inline size_t
 leaf_own_size(const struct tree_node *leaf, unsigned index)
 {
-	return leaf_lengths_size(leaf->shape, leaf_lengths_at(leaf, index));
+	const uint8_t *lengths = leaf_lengths_at(leaf, index);
+	if (leaf_lengths(leaf->shape) > 0 && __builtin_expect(*lengths == LEAF_LONG, false))
+		return sizeof(uint16_t) +
+		       load_le16((const uint8_t *)leaf + load_le16(lengths - sizeof(uint16_t)));
+	return leaf_lengths_size(leaf->shape, lengths);
 }
 
 /* Returns the bytes that the texts of the items [from, to) take in the leaf. */
@@ -168,7 +224,7 @@ enum leaf_wanted { LEAF_NAMES = 1, LEAF_VALUES = 2 };
 
 /* Writes the texts of up to count items to out, from item `from` on. wanted: flags of enum
  * leaf_wanted; with both, each name is followed by its value. Returns the number of items: it stops
- * before one with a blob or without texts. */
+ * before one with a blob, a long text or no texts. */
 unsigned leaf_texts(const struct tree_node *leaf, unsigned from, size_t skip, unsigned count,
 		    unsigned wanted, struct span *out);
 /* Writes count items to out, from item `from` on or back, and prefetches their blobs. */
@@ -193,7 +249,7 @@ bool leaf_find_linear(const struct tree_node *leaf, struct span name, unsigned *
 unsigned leaf_pass_others(const struct tree_node *leaf, unsigned from, size_t *skip, unsigned count,
 			  struct span name, bool backwards);
 /* Appends items [first, first + count) of another leaf, for which there must be room. Their blobs
- * get no new references. */
+ * get no new references. One of the two may be wide. */
 void leaf_append(struct tree_node *to, const struct tree_node *from, unsigned first,
 		 unsigned count);
 

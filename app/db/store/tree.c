@@ -23,6 +23,7 @@
 
 #define BLOBS_PER_STEP  8u /* freeing so many takes about as long as freeing a node */
 #define CHILDREN_FIRST  4u
+#define FITTED_LEAVES   8u /* in a larger tree, the unused room of its outer leaves is little */
 #define SPARE_PER_CHUNK (LEAF_MAX / 16)
 /* A node smaller than SMALL_* is joined with a neighbour if the result is at most JOINED_*, which
  * leaves a quarter of it free. */
@@ -197,15 +198,31 @@ resize_inner(struct allocator *a, struct tree *t, struct tree_cursor *c, unsigne
 }
 
 static bool
-resize_leaf(struct allocator *a, struct tree *t, struct tree_cursor *c, size_t size)
+resize_leaf(struct allocator *a, struct tree *t, struct tree_cursor *c, struct shape shape,
+	    size_t size)
 {
 	const struct tree_node *old = c->at[0].node;
-	struct tree_node *n = leaf_create(a, old->shape, size);
+	struct tree_node *n = leaf_create(a, shape, size);
 	if (n == NULL)
 		return false;
 	leaf_append(n, old, 0, old->count);
+	if (shape.scattered != old->shape.scattered)
+		c->skip = (unsigned)leaf_skip(n, c->at[0].index);
 	replace(a, t, c, 0, n);
 	return true;
+}
+
+/* Moves the leaf to a smaller allocation, if one has room for its items and memory is free. */
+static NOINLINE void
+fit_leaf(struct allocator *a, struct tree *t, struct tree_cursor *c)
+{
+	struct shape shape = leaf_least_shape(c->at[0].node);
+	size_t size = leaf_packed_size_as(c->at[0].node, shape);
+	if (a->usable(a, size) >= c->at[0].node->size)
+		return;
+	enum overdraw before = allocator_allow(a, OVERDRAW_NONE);
+	resize_leaf(a, t, c, shape, size);
+	allocator_allow(a, before);
 }
 
 bool
@@ -216,7 +233,7 @@ tree_own(struct allocator *a, struct tree *t, struct tree_cursor *c)
 		if (!references_are_shared(&n->references))
 			continue;
 		if (level > 0 ? !resize_inner(a, t, c, level, children_room(n))
-			      : !resize_leaf(a, t, c, n->size))
+			      : !resize_leaf(a, t, c, n->shape, n->size))
 			return false;
 	}
 	return true;
@@ -304,16 +321,27 @@ make_room_above(struct allocator *a, struct tree *t, uint64_t rank, struct tree_
 	return true;
 }
 
-/* Begins a new leaf for an item of size bytes before or after all others. Its size grows with the
+/* Returns the shape that a leaf needs for one more item. */
+static inline struct shape
+shape_with(struct shape shape, const struct item *item)
+{
+	shape.scattered |= item_is_long(item);
+	return shape;
+}
+
+/* Begins a new leaf for an item before or after all others. Its size grows with the
  * number of its siblings, so that it is seldom reallocated. */
 static bool
-begin_leaf(struct allocator *a, struct tree_cursor *c, size_t size)
+begin_leaf(struct allocator *a, struct tree *t, struct tree_cursor *c, const struct item *item)
 {
-	struct tree_node *full = c->at[0].node, *parent = c->at[1].node;
-	size_t wanted = sizeof(*full) + size + (size_t)parent->count * SPARE_PER_CHUNK;
-	struct tree_node *n = leaf_create(a, full->shape, wanted < LEAF_MAX ? wanted : LEAF_MAX);
+	struct tree_node *parent = c->at[1].node;
+	struct shape shape = shape_with(t->shape, item);
+	size_t size = sizeof(*parent) + leaf_item_size(shape, item);
+	struct tree_node *n = leaf_create(a, shape, size + (size_t)parent->count * SPARE_PER_CHUNK);
 	if (n == NULL)
 		return false;
+	if (shape_is_of_list(shape) && leaf_free(c->at[0].node) >= LEAF_MAX / 8)
+		fit_leaf(a, t, c);
 	if (c->at[0].index > 0)
 		c->at[1].index++;
 	insert_child(parent, c->at[1].index, n);
@@ -329,7 +357,7 @@ part_of_leaf(struct allocator *a, const struct tree_node *leaf, unsigned from, u
 {
 	size += sizeof(*leaf) + (size_t)(to - from) * leaf->place_size +
 		leaf_texts_size(leaf, from, to);
-	struct tree_node *n = leaf_create(a, leaf->shape, size < LEAF_MAX ? size : LEAF_MAX);
+	struct tree_node *n = leaf_create(a, leaf->shape, size);
 	if (n != NULL)
 		leaf_append(n, leaf, from, to - from);
 	return n;
@@ -355,30 +383,38 @@ split_leaf(struct allocator *a, struct tree_cursor *c, size_t size)
 	return true;
 }
 
-/* Makes at least size bytes free in the cursor's leaf. The cursor stays at the same rank. */
-static bool
-make_room(struct allocator *a, struct tree *t, struct tree_cursor *c, size_t size)
+static inline bool
+has_room(const struct tree_node *leaf, const struct item *item)
 {
-	while (leaf_free(c->at[0].node) < size) {
+	return leaf_free(leaf) >= leaf_item_size(leaf->shape, item) &&
+	       (leaf->shape.scattered || !item_is_long(item));
+}
+
+/* Makes room for the item in the cursor's leaf. The cursor stays at the same rank. */
+static bool
+make_room(struct allocator *a, struct tree *t, struct tree_cursor *c, const struct item *item)
+{
+	do {
 		const struct tree_node *leaf = c->at[0].node;
-		size_t packed = leaf_packed_size(leaf) + size;
-		if (packed <= LEAF_MAX) {
+		struct shape shape = shape_with(leaf_least_shape(leaf), item);
+		size_t size = leaf_item_size(shape, item);
+		size_t packed = leaf_packed_size_as(leaf, shape) + size;
+		if (packed <= leaf_max(shape)) {
 			/* A leaf that only grows needs no spare room, because the allocator's sizes
 			 * grow by an eighth or more. If items are also removed it gets some; else
 			 * each new item would copy the leaf. */
 			bool has_holes = leaf_packed_size(leaf) + leaf_free(leaf) < leaf->size;
-			size_t wanted = packed + (has_holes ? packed / 8 : 0);
-			return resize_leaf(a, t, c, wanted < LEAF_MAX ? wanted : LEAF_MAX);
+			return resize_leaf(a, t, c, shape, packed + (has_holes ? packed / 8 : 0));
 		}
 		uint64_t rank = tree_rank(c);
 		if (!make_room_above(a, t, rank, c))
 			return false;
 		if (rank == 0 || rank == t->count)
-			return begin_leaf(a, c, size);
+			return begin_leaf(a, t, c, item);
 		if (!split_leaf(a, c, size))
 			return false;
 		tree_seek(t, rank, c);
-	}
+	} while (!has_room(c->at[0].node, item));
 	return true;
 }
 
@@ -386,13 +422,13 @@ make_room(struct allocator *a, struct tree *t, struct tree_cursor *c, size_t siz
 
 /* Prepares a text for insertion. A long one gets a blob, with one reference for the tree. */
 static bool
-place_text(struct allocator *a, struct span text, struct blob **blob)
+place_text(struct allocator *a, struct span text, size_t inline_max, struct blob **blob)
 {
 	if (*blob != NULL) {
 		blob_ref(*blob);
 		return true;
 	}
-	if (text.len <= ITEM_INLINE_MAX)
+	if (text.len <= inline_max)
 		return true;
 	*blob = blob_create(a, text.len);
 	if (*blob == NULL)
@@ -413,14 +449,15 @@ tree_drop_texts(struct allocator *a, const struct item *item)
 static bool
 insert_placed(struct allocator *a, struct tree *t, struct tree_cursor *c, const struct item *item)
 {
-	size_t size = leaf_item_size(t->shape, item);
 	if (t->root == NULL) {
-		t->root = leaf_create(a, t->shape, sizeof(struct tree_node) + size);
+		struct shape shape = shape_with(t->shape, item);
+		t->root = leaf_create(a, shape, sizeof(*t->root) + leaf_item_size(shape, item));
 		if (t->root == NULL)
 			return false;
 		tree_seek(t, 0, c);
 	}
-	if (t->count == TREE_COUNT_MAX || !tree_own(a, t, c) || !make_room(a, t, c, size))
+	if (t->count == TREE_COUNT_MAX || !tree_own(a, t, c) ||
+	    (!has_room(c->at[0].node, item) && !make_room(a, t, c, item)))
 		return false;
 	leaf_insert(c->at[0].node, c->at[0].index, c->skip, item);
 	count_above(c, 1);
@@ -431,9 +468,10 @@ insert_placed(struct allocator *a, struct tree *t, struct tree_cursor *c, const 
 bool
 tree_ref_texts(struct allocator *a, struct shape shape, struct item *item)
 {
-	if (!place_text(a, item->name, &item->name_blob))
+	size_t name_max = shape_is_of_list(shape) ? ITEM_LONG_MAX : ITEM_INLINE_MAX;
+	if (!place_text(a, item->name, name_max, &item->name_blob))
 		return false;
-	if (!shape.has_value || place_text(a, item->value, &item->value_blob))
+	if (!shape.has_value || place_text(a, item->value, ITEM_INLINE_MAX, &item->value_blob))
 		return true;
 	tree_drop_texts(a, item);
 	return false;
@@ -499,10 +537,11 @@ joined(struct allocator *a, const struct tree_node *left, const struct tree_node
 		       right->count * sizeof(struct child));
 		return n;
 	}
-	size_t size = leaf_packed_size(left) + leaf_packed_size(right);
+	struct shape shape = left->shape.scattered ? left->shape : right->shape;
+	size_t size = leaf_packed_size_as(left, shape) + leaf_packed_size_as(right, shape);
 	if (size > JOINED_CHUNK)
 		return NULL;
-	n = leaf_create(a, left->shape, size);
+	n = leaf_create(a, shape, size);
 	if (n == NULL)
 		return NULL;
 	leaf_append(n, left, 0, left->count);
@@ -590,6 +629,16 @@ cut_leaf(struct allocator *a, struct tree_node *leaf, unsigned index, size_t ski
 	leaf_remove(leaf, index, skip, count);
 }
 
+/* A single leaf may keep more room, because it often gains and loses an item in turn. */
+static inline bool
+is_worth_fitting(const struct tree_cursor *c)
+{
+	const struct tree_node *leaf = c->at[0].node;
+	return shape_is_compact(leaf->shape) && leaf->count > 0 &&
+	       leaf_packed_size(leaf) < leaf->size - leaf->size / (c->levels == 1 ? 4u : 8u) &&
+	       (c->levels == 1 || (c->levels == 2 && c->at[1].node->count <= FITTED_LEAVES));
+}
+
 bool
 tree_remove_run(struct allocator *a, struct tree *t, struct tree_cursor *c, unsigned count,
 		bool backwards)
@@ -601,6 +650,8 @@ tree_remove_run(struct allocator *a, struct tree *t, struct tree_cursor *c, unsi
 	cut_leaf(a, c->at[0].node, c->at[0].index, c->skip, count);
 	t->count = (t->count - count) & TREE_COUNT_MAX;
 	count_above(c, -(int)count);
+	if (is_worth_fitting(c))
+		fit_leaf(a, t, c);
 	if (has_small(c)) {
 		uint64_t rank = tree_rank(c);
 		shrink_path(a, t, c);

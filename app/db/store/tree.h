@@ -9,7 +9,7 @@
  * It is a B+ tree, ordered by position alone (a list), or by key and then name. The key is a hash
  * of the name, or a score.
  *
- * - No node is larger than LEAF_MAX; small collections are one leaf.
+ * - No node is larger than leaf_max(); small collections are one leaf.
  * - Rule "Path copying". An edit touches one path and its neighbours. Nodes with other references
  *   are copied first: so what tree_ref() returns never changes, and costs memory only for later
  *   changes. Snapshots of large collections rely on this.
@@ -103,7 +103,7 @@ bool tree_find_within(struct tree_cursor *c, struct span name, bool backwards, u
 struct item tree_item(struct tree_cursor *c);
 /* As leaf_texts(), for at most max items; the cursor, which must not be at the end, moves behind
  * them. out has room for max spans, or twice as many with names and values. Returns 0 if the next
- * item has a blob or is a number: use tree_item(). */
+ * item has a blob, is long or is a number: use tree_item(). */
 unsigned tree_texts(struct tree_cursor *c, uint64_t max, bool names, bool values, struct span *out);
 /* A *run* is the cursor's item and some that follow or precede it in the same leaf. This writes a
  * run of at most max > 0 items to out, in the direction's order, and returns their number. The
@@ -125,7 +125,7 @@ bool tree_next(struct tree_cursor *c);
 /* Moves to the previous item. If there is none, returns false and the cursor stays. */
 bool tree_prev(struct tree_cursor *c);
 
-/* Inserts before the cursor, which is then at the new item. Texts longer than ITEM_INLINE_MAX
+/* Inserts before the cursor, which is then at the new item. Texts that are too long for a leaf
  * become blobs. If the item has a blob already, that gets a reference. Other texts are copied, and
  * must not lie in this tree's leaves. Returns false if there is no memory. */
 bool tree_insert(struct allocator *a, struct tree *t, struct tree_cursor *c,

@@ -9,7 +9,7 @@ check_leaf(const struct tree_node *n)
 {
 	struct item before = {0};
 	struct leaf_walk w = {0};
-	ASSERT(n->size <= LEAF_MAX && n->low <= n->size);
+	ASSERT(n->size <= leaf_max(n->shape) && n->low <= n->size);
 	ASSERT(sizeof(*n) + n->count * leaf_place_size(n->shape) <= n->low);
 	while (leaf_walk(n, &w)) {
 		ASSERT(w.item.name_blob == NULL || w.item.name_blob->references > 0);
@@ -26,6 +26,8 @@ static uint64_t
 check_node(const struct tree_node *n, struct shape shape)
 {
 	ASSERT(n->references > 0 && n->count > 0);
+	if (n->level == 0 && shape_is_of_list(shape))
+		shape.scattered = n->shape.scattered;
 	ASSERT(memcmp(&n->shape, &shape, sizeof(shape)) == 0);
 	if (n->level == 0) {
 		check_leaf(n);

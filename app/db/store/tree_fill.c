@@ -16,10 +16,14 @@ leaf_of(struct tree_filler *f)
 static void
 begin_leaf(struct tree_filler *f)
 {
-	*leaf_of(f) = (struct tree_node){.size = LEAF_MAX,
-					 .shape = f->tree->shape,
-					 .low = LEAF_MAX,
-					 .place_size = (uint8_t)leaf_place_size(f->tree->shape)};
+	leaf_init(f->leaf, f->tree->shape, LEAF_MAX);
+}
+
+void
+tree_fill_abandon(struct tree_filler *f)
+{
+	leaf_release_blobs(f->allocator, leaf_of(f));
+	begin_leaf(f);
 }
 
 void
@@ -43,12 +47,34 @@ tree_fill_end(struct tree_filler *f)
 		leaf_append(leaf, full, 0, full->count);
 		if (tree_insert_leaf(a, f->tree, f->rank, leaf)) {
 			f->rank += full->count;
+			begin_leaf(f);
 			return true;
 		}
 		a->release(a, leaf, leaf->size);
 	}
-	leaf_release_blobs(a, full);
+	tree_fill_abandon(f);
 	return false;
+}
+
+/* Makes the leaf wide, unless its items would not fit then. */
+static NOINLINE bool
+widen(struct tree_filler *f)
+{
+	static const struct shape wide = {.scattered = 1};
+	alignas(struct tree_node) uint8_t before[LEAF_MAX];
+	unsigned count = leaf_of(f)->count;
+	if (leaf_packed_size_as(leaf_of(f), wide) > LEAF_WIDE_MAX)
+		return false;
+	leaf_append(leaf_init(before, leaf_of(f)->shape, LEAF_MAX), leaf_of(f), 0, count);
+	leaf_append(leaf_init(f->leaf, wide, LEAF_WIDE_MAX), (struct tree_node *)before, 0, count);
+	return true;
+}
+
+static inline bool
+push(struct tree_filler *f, const struct item *item)
+{
+	return (!item_is_long(item) || leaf_of(f)->shape.scattered || widen(f)) &&
+	       leaf_push(leaf_of(f), item);
 }
 
 static bool
@@ -58,8 +84,7 @@ push_in_next_leaf(struct tree_filler *f, const struct item *item)
 		tree_drop_texts(f->allocator, item);
 		return false;
 	}
-	begin_leaf(f);
-	bool fits = leaf_push(leaf_of(f), item);
+	bool fits = push(f, item);
 	ASSERT(fits);
 	return true;
 }
@@ -73,14 +98,14 @@ tree_fill(struct tree_filler *f, const struct item *item)
 		placed = *item;
 		item = &placed;
 		if (!tree_ref_texts(f->allocator, f->tree->shape, &placed)) {
-			leaf_release_blobs(f->allocator, leaf_of(f));
+			tree_fill_abandon(f);
 			return false;
 		}
 	}
-	return leaf_push(leaf_of(f), item) || push_in_next_leaf(f, item);
+	return push(f, item) || push_in_next_leaf(f, item);
 }
 
-/* Does the work of leaf_push() for as many items as fit, and returns their number. */
+/* Does the work of leaf_push() for as many short items as fit, and returns their number. */
 static ALWAYS_INLINE uint32_t
 push_texts(struct tree_node *leaf, const struct span *texts, uint32_t count, bool has_value)
 {
@@ -89,7 +114,8 @@ push_texts(struct tree_node *leaf, const struct span *texts, uint32_t count, boo
 	uint32_t done = 0;
 	for (; done < count; done++, texts += 1 + has_value) {
 		size_t name = texts[0].len, value = has_value ? texts[1].len : 0;
-		if ((size_t)(low - place) < 1 + has_value + name + value)
+		if (name > ITEM_INLINE_MAX || value > ITEM_INLINE_MAX ||
+		    (size_t)(low - place) < 1 + has_value + name + value)
 			break;
 		low -= name + value;
 		*place++ = (uint8_t)name;
@@ -111,14 +137,17 @@ tree_fill_texts(struct tree_filler *f, const struct span *texts, uint32_t count)
 	const struct shape shape = f->tree->shape;
 	ASSERT(shape.key_size == 0 && !shape.scattered);
 	for (;;) {
-		uint32_t done = shape.has_value ? push_texts(leaf_of(f), texts, count, true)
-						: push_texts(leaf_of(f), texts, count, false);
+		uint32_t done = leaf_of(f)->shape.scattered ? 0
+				: shape.has_value ? push_texts(leaf_of(f), texts, count, true)
+						  : push_texts(leaf_of(f), texts, count, false);
 		if (done == count)
 			return true;
-		if (!tree_fill_end(f))
-			return false;
-		begin_leaf(f);
 		texts += (size_t)done * (1u + shape.has_value);
-		count -= done;
+		struct item item = {.name = *texts++};
+		if (shape.has_value)
+			item.value = *texts++;
+		if (!tree_fill(f, &item))
+			return false;
+		count -= done + 1;
 	}
 }

@@ -12,7 +12,7 @@ struct tree_filler {
 	struct allocator *allocator;
 	struct tree *tree;
 	uint64_t rank; /* of the next leaf's first item */
-	alignas(struct tree_node) uint8_t leaf[LEAF_MAX];
+	alignas(struct tree_node) uint8_t leaf[LEAF_WIDE_MAX];
 };
 
 /* The items go to this rank, which is 0 or the tree's count. */
@@ -20,6 +20,8 @@ void tree_fill_begin(struct tree_filler *f, struct allocator *a, struct tree *t,
 /* Texts and blobs are treated as in tree_insert(). */
 bool tree_fill(struct tree_filler *f, const struct item *item);
 /* Adds count items to a tree without keys. Each is a name in texts, followed by its value if the
- * tree has values. No text may be longer than ITEM_INLINE_MAX. */
+ * tree has values. */
 bool tree_fill_texts(struct tree_filler *f, const struct span *texts, uint32_t count);
 bool tree_fill_end(struct tree_filler *f);
+/* Drops the items that are not in the tree yet. It may follow any call. */
+void tree_fill_abandon(struct tree_filler *f);

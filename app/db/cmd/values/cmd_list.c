@@ -558,7 +558,7 @@ move(struct server *server, struct call *call, enum list_end from_end, enum list
 		return;
 	}
 	struct item item = tree_item(&at);
-	uint8_t packed[ITEM_INLINE_MAX];
+	uint8_t packed[ITEM_LONG_MAX];
 	struct blob *blob = item.name_blob;
 	if (blob != NULL)
 		blob_ref(blob);

@@ -319,7 +319,10 @@ END_TEST
 
 START_TEST(scores_stay_exact_when_one_is_no_small_integer)
 {
-	static const double rows[] = {1, -5, INT32_MAX, INT32_MIN, INT32_MAX + 1.0, 0.5, 1e300};
+	static const double rows[] = {1,        -5,    INT32_MAX,  INT32_MIN,   INT32_MAX + 1.0,
+				      0.5,      1e300, 0x1p55 - 4, -0x1p55 + 4, 0x1p55,
+				      -INFINITY};
+	static const unsigned sizes[] = {[4] = 5, 8, 8, 7, 7, 8, 8};
 	unsigned count = sizeof(rows) / sizeof(rows[0]);
 	limited_init(&f.memory);
 	for (unsigned wide = 4; wide < count; wide++) {
@@ -329,7 +332,7 @@ START_TEST(scores_stay_exact_when_one_is_no_small_integer)
 		ck_assert_uint_eq(c->scores.shape.key_size, 4);
 		uint8_t last = wide % 2 ? 0 : 4; /* an old one's new score, or a new one */
 		zset_put(&f.memory.table, &rules, c, (struct span){&last, 1}, rows[wide]);
-		ck_assert_uint_eq(c->scores.shape.key_size, 8);
+		ck_assert_uint_eq(c->scores.shape.key_size, sizes[wide]);
 		for (uint8_t i = 0; i <= 4; i++) {
 			double score = 0;
 			bool there = zset_score(&rules, c, (struct span){&i, 1}, &score);

@@ -95,7 +95,7 @@ compare_texts(const struct tree *t, const struct model *m)
 		if (n > 0)
 			continue;
 		struct item item = tree_item(&c);
-		ck_assert(item.name_blob != NULL || item.value_blob != NULL);
+		ck_assert(item.name.len > ITEM_INLINE_MAX || item.value_blob != NULL);
 		tree_next(&c);
 		i++;
 	}

@@ -1,0 +1,248 @@
+/* tests/unit/app/db/store/test_leaf_forms.c - the forms in which leaves store texts. A tree with
+ * texts of all kinds is compared with an array of plain texts, under refusals of memory. */
+#include <stdio.h>
+#include <string.h>
+
+#include "app/db/store/tree_fill.h"
+#include "proto/base/prng.h"
+#include "tests/unit/app/db/store/limited.h"
+#include "tests/unit/runner.h"
+
+#define ITEMS_MAX 1500u
+#define STEPS     3000u
+#define SEEDS     12u
+#define TEXT_MAX  (ITEM_LONG_MAX + 2)
+#define IDS       4000u
+
+struct model {
+	uint32_t count;
+	uint32_t ids
+		[ITEMS_MAX]; /* text_of() makes an item's name from id, and its value from id + 1 */
+};
+
+static struct {
+	struct limited memory;
+	struct prng prng;
+	struct tree tree, held;
+	struct model model, then;
+	uint32_t long_one_in;
+} f;
+
+static struct allocator *const a = &f.memory.table;
+
+static size_t
+length_of(uint32_t id)
+{
+	static const size_t edges[] = {
+		ITEM_INLINE_MAX, ITEM_INLINE_MAX + 1, LEAF_LONG, LEAF_BLOB, 256,
+		ITEM_LONG_MAX,   ITEM_LONG_MAX + 1};
+	uint32_t kind = id / f.long_one_in % 40;
+	if (id % f.long_one_in != 0)
+		return id % 30;
+	return kind < sizeof(edges) / sizeof(*edges) ? edges[kind] : 200 + id % 900;
+}
+
+static struct span
+text_of(uint32_t id, uint8_t at[TEXT_MAX])
+{
+	size_t len = length_of(id);
+	memset(at, 'a' + (int)(id % 7), len);
+	for (size_t i = 0; i < len; i += 9)
+		at[i] = (uint8_t)(id * (i + 1));
+	return (struct span){at, len};
+}
+
+static struct item
+item_of(uint32_t id)
+{
+	static uint8_t name[TEXT_MAX], value[TEXT_MAX];
+	struct item item = {.name = text_of(id, name)};
+	if (f.tree.shape.has_value)
+		item.value = text_of(id + 1, value);
+	return item;
+}
+
+static void
+expect_item(struct span name, struct span value, uint32_t id)
+{
+	struct item want = item_of(id);
+	if (!span_equal(name, want.name) ||
+	    (f.tree.shape.has_value && !span_equal(value, want.value)))
+		ck_abort_msg("item %u has other texts", id);
+}
+
+/* Reads the tree in each of the ways that there are. */
+static void
+compare(const struct tree *t, const struct model *m)
+{
+	const unsigned stride = 1u + t->shape.has_value;
+	struct tree_cursor c;
+	struct span texts[2 * 40];
+	struct item run[TREE_GROUP_MAX];
+	tree_check(t);
+	ck_assert_uint_eq(t->count, m->count);
+	tree_seek(t, 0, &c);
+	for (uint32_t rank = 0, n; rank < m->count; rank += n) {
+		n = tree_texts(&c, 40, true, t->shape.has_value, texts);
+		for (size_t i = 0; i < n; i++)
+			expect_item(texts[i * stride], texts[i * stride + stride - 1],
+				    m->ids[rank + i]);
+		if (n > 0)
+			continue;
+		struct item item = tree_item(&c);
+		expect_item(item.name, item.value, m->ids[rank]);
+		n = tree_next(&c);
+	}
+	tree_seek(t, m->count - (m->count > 0), &c);
+	for (uint32_t left = m->count, n; left > 0; left -= n) {
+		n = tree_run(&c, left, true, run);
+		for (unsigned i = 0; i < n; i++)
+			expect_item(run[i].name, run[i].value, m->ids[left - 1 - i]);
+		tree_pass_run(&c, n, true);
+	}
+}
+
+static uint32_t
+draw(uint32_t bound)
+{
+	return (uint32_t)prng_below(&f.prng, bound);
+}
+
+static void
+search(bool backwards)
+{
+	uint8_t wanted[TEXT_MAX], other[TEXT_MAX];
+	struct tree_cursor c;
+	const uint32_t count = f.model.count;
+	struct span name = text_of(draw(2) == 0 ? f.model.ids[draw(count)] : draw(IDS), wanted);
+	uint32_t passed = 0;
+	while (passed < count &&
+	       !span_equal(text_of(f.model.ids[backwards ? count - 1 - passed : passed], other),
+			   name))
+		passed++;
+	uint64_t left = count;
+	tree_seek(&f.tree, backwards ? count - 1 : 0, &c);
+	ck_assert_int_eq(tree_find_within(&c, name, backwards, &left), passed < count);
+	ck_assert_uint_eq(left, count - passed);
+	ck_assert(passed == count || span_equal(tree_item(&c).name, name));
+}
+
+static void
+edit(bool grows)
+{
+	struct model *m = &f.model;
+	struct tree_cursor c;
+	uint32_t id = draw(IDS), places = m->count + grows;
+	uint32_t rank = draw(3) == 0 ? draw(places) : draw(2) * (places - 1);
+	struct item item = item_of(id);
+	tree_seek(&f.tree, rank, &c);
+	if (grows && tree_insert(a, &f.tree, &c, &item)) {
+		memmove(&m->ids[rank + 1], &m->ids[rank], (m->count++ - rank) * sizeof(id));
+		m->ids[rank] = id;
+	} else if (!grows && tree_remove(a, &f.tree, &c)) {
+		memmove(&m->ids[rank], &m->ids[rank + 1], (--m->count - rank) * sizeof(id));
+	} else {
+		return;
+	}
+	if (rank < m->count) {
+		item = tree_item(&c);
+		expect_item(item.name, item.value, m->ids[rank]);
+	}
+}
+
+static void
+fill(uint32_t count)
+{
+	struct tree_filler filler;
+	tree_fill_begin(&filler, a, &f.tree, 0);
+	for (f.model.count = 0; f.model.count < count; f.model.count++) {
+		struct item item = item_of(f.model.ids[f.model.count] = draw(IDS));
+		ck_assert(draw(2) == 0
+				  ? tree_fill(&filler, &item)
+				  : tree_fill_texts(&filler, (struct span[]){item.name, item.value},
+						    1));
+	}
+	ck_assert(tree_fill_end(&filler));
+}
+
+static void
+begin(struct shape shape, unsigned seed)
+{
+	memset(&f, 0, sizeof(f));
+	limited_init(&f.memory);
+	prng_seed(&f.prng, seed);
+	f.long_one_in = (uint32_t[]){1, 3, 50, 1000}[seed % 4];
+	f.tree = f.held = tree_empty(shape);
+}
+
+static void
+run(struct shape shape, unsigned seed)
+{
+	begin(shape, seed);
+	fill(seed % 3 * 400);
+	for (unsigned i = 0; i < STEPS; i++) {
+		bool grows = draw(8) < (i < STEPS / 2 ? 6u : 1u);
+		f.memory.refuse_in = draw(4) == 0 ? 1 + draw(3) : 0;
+		edit(f.model.count == 0 || (grows && f.model.count < ITEMS_MAX));
+		f.memory.refuse_in = 0;
+		if (f.model.count > 0 && i % 50 == 0)
+			search(i % 100 == 0);
+		if (i % 400 != 0)
+			continue;
+		compare(&f.tree, &f.model);
+		compare(&f.held, &f.then);
+		tree_release(a, &f.held);
+		f.held = tree_ref(&f.tree);
+		f.then = f.model;
+	}
+	ck_assert(tree_unshare(a, &f.tree));
+	tree_release(a, &f.held);
+	compare(&f.tree, &f.model);
+	ck_assert_uint_eq(tree_memory(a, &f.tree, true, 0), a->used);
+	tree_release(a, &f.tree);
+	ck_assert_uint_eq(a->used, 0);
+}
+
+START_TEST(a_list_returns_the_texts_that_it_got)
+{
+	for (unsigned seed = 0; seed < SEEDS; seed++)
+		run((struct shape){0}, seed);
+}
+END_TEST
+
+START_TEST(pairs_return_the_texts_that_they_got)
+{
+	for (unsigned seed = 0; seed < SEEDS; seed++)
+		run((struct shape){.has_value = 1}, seed);
+}
+END_TEST
+
+/* The elements are pushed at the head, and the list is trimmed at its tail. */
+START_TEST(a_capped_list_of_long_elements_has_little_unused_room)
+{
+	static const uint8_t text[500];
+	const struct item item = {.name = {text, sizeof(text)}};
+	const size_t cap = 40;
+	struct tree_cursor c;
+	begin((struct shape){0}, 0);
+	for (unsigned i = 0; i < 10 * cap; i++) {
+		tree_seek(&f.tree, 0, &c);
+		ck_assert(tree_insert(a, &f.tree, &c, &item));
+		if (f.tree.count <= cap)
+			continue;
+		tree_seek(&f.tree, cap, &c);
+		ck_assert(tree_remove(a, &f.tree, &c));
+		ck_assert_uint_eq(tree_memory(a, &f.tree, false, 0), a->used); /* no blobs */
+		ck_assert_uint_le(a->used, cap * sizeof(text) * 9 / 8);
+	}
+	tree_release(a, &f.tree);
+}
+END_TEST
+
+int
+main(void)
+{
+	return RUN_CASES("leaf_forms", a_list_returns_the_texts_that_it_got,
+			 pairs_return_the_texts_that_they_got,
+			 a_capped_list_of_long_elements_has_little_unused_room);
+}
