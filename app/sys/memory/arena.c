@@ -23,10 +23,10 @@
 #define SMALL_MAX   1024u
 #define SIZE_STEP   8u                /* divides all size classes */
 #define TRIM_BYTES  ((size_t)8 << 20) /* freed since the cache was last emptied */
-/* jemalloc's size classes are up to 25 % apart, and in a hugepage the unused end of one is
- * resident. So values between these sizes are *direct*: they take whole pages of the pool. For
- * shorter ones the classes are as close. Longer ones need them to grow in few steps. */
-#define DIRECT_ABOVE ((size_t)32 << 10)
+/* jemalloc rounds a long allocation up by as much as 25 %, and adds a page to it. In a hugepage all
+ * of that is resident. So values between these sizes are *direct*: they take whole pages of the
+ * pool. Shorter ones share slabs, and longer ones need the rounding to grow in few steps. */
+#define DIRECT_ABOVE ((size_t)14 << 10)
 #define DIRECT_MAX   ((size_t)4 << 20)
 /* The overdraft gets more addresses than its size, for gaps and for jemalloc's metadata. */
 #define OVERDRAFT_SPACE     2u
@@ -37,10 +37,8 @@
 
 /* jemalloc would otherwise ask for ever larger extents, and keep what it does not need of them.
  * It would also create an arena at a thread's first malloc(), and crash if a limit refuses that.
- * And it would add a page to each allocation of 16 KB or more, to begin it at a random cache line.
  * NOLINTNEXTLINE(cppcoreguidelines-avoid-non-const-global-variables): jemalloc declares it */
-__attribute__((used, visibility("default"))) const char *malloc_conf =
-	"retain:false,narenas:1,cache_oblivious:false";
+__attribute__((used, visibility("default"))) const char *malloc_conf = "retain:false,narenas:1";
 
 struct arena {
 	extent_hooks_t hooks; /* must be first: jemalloc passes its address to the hooks */
@@ -469,8 +467,7 @@ arena_move(struct allocator *a, void *at, size_t size)
 	return moved;
 }
 
-/* Before version 5.3, jemalloc pads a long allocation with one of its pages, and begins it anywhere
- * in the first. */
+/* jemalloc may pad a long allocation with one of its pages, and begin it anywhere in the first. */
 static bool
 arena_grows_in_place(const struct allocator *a, void *at, size_t old_size, size_t size)
 {
