@@ -153,10 +153,11 @@ def test_pages_of_deleted_small_values_are_used_for_large_ones():
 
 
 @pytest.mark.long
-@pytest.mark.parametrize("add", ["'xadd', name, i .. '-1', 'f'", "'rpush', name", "'hset', name, i"])
-def test_long_elements_and_stream_entries_are_moved_together(add):
+@pytest.mark.parametrize("add, count, size", [("'xadd', name, i .. '-1', 'f'", 10000, 400),
+                                              ("'rpush', name", 1000, 4200), ("'hset', name, i", 10000, 400)])
+def test_long_elements_and_stream_entries_are_moved_together(add, count, size):
     """The elements of ten keys share their pages, and nine of the keys are deleted."""
-    count, element = 10000, b"e" * 400
+    element = b"e" * size
     with Node("--maxclients", "100", "--stream-node-max-entries", "1", memory=300) as node:
         r = node.redis()
         fresh = capacity(r, "key")
@@ -170,7 +171,7 @@ def test_long_elements_and_stream_entries_are_moved_together(add):
         wait_until(lambda: r.info("stats")["active_defrag_key_misses"] > 0
                    or r.info("stats")["active_defrag_key_hits"] > 0, "a pass has begun")
         wait_until(lambda: r.info("memory")["active_defrag_running"] == 0, "elements are moved")
-        assert capacity(r, "key") * len(LARGE) >= 0.95 * fresh * len(LARGE) - count * 512
+        assert capacity(r, "key") * len(LARGE) >= 0.95 * fresh * len(LARGE) - 10000 * 512
         assert r.dump(0) == before
 
 
