@@ -32,13 +32,6 @@ builder_begin(struct builder *b, struct allocator *a, const struct collection_ru
 			      .unnamed = type == VALUE_SET,
 			      .batch_count = mode == BUILD_IN_STEPS ? STEP_COUNT : BATCH_COUNT,
 			      .batch_bytes = mode == BUILD_IN_STEPS ? STEP_BYTES : BATCH_BYTES};
-	if (b->c == NULL || type != VALUE_LIST)
-		return b->c != NULL;
-	b->filler = a->alloc(a, sizeof(*b->filler));
-	if (b->filler != NULL)
-		tree_fill_begin(b->filler, a, &b->c->items, 0);
-	else
-		builder_free(b);
 	return b->c != NULL;
 }
 
@@ -365,13 +358,25 @@ find_staged(struct builder *b, uint32_t hash, struct span name)
 	return b->written || is_checked_late(b) ? NULL : staging_find(&b->batch, hash, name);
 }
 
+static enum put_result
+add_elements(struct builder *b, const struct span *texts, uint32_t count)
+{
+	if (b->filler == NULL) {
+		b->filler = b->allocator->alloc(b->allocator, sizeof(*b->filler));
+		if (b->filler == NULL)
+			return PUT_FULL;
+		tree_fill_begin(b->filler, b->allocator, &b->c->items, 0);
+	}
+	return tree_fill_texts(b->filler, texts, count) ? PUT_NEW : PUT_FULL;
+}
+
 enum put_result
 builder_add(struct builder *b, struct span name, struct span value)
 {
 	struct item item = {.name = name, .value = value};
 	int64_t number = 0;
-	if (b->filler != NULL)
-		return tree_fill_texts(b->filler, &name, 1) ? PUT_NEW : PUT_FULL;
+	if (b->c->type == VALUE_LIST)
+		return add_elements(b, &name, 1);
 	enum put_result result = make_room(b);
 	if (result != PUT_NEW)
 		return result;
@@ -438,8 +443,8 @@ enum put_result
 builder_add_all(struct builder *b, const struct span *texts, uint32_t count)
 {
 	bool is_hash = b->c->type == VALUE_HASH;
-	if (b->filler != NULL)
-		return tree_fill_texts(b->filler, texts, count) ? PUT_NEW : PUT_FULL;
+	if (b->c->type == VALUE_LIST)
+		return add_elements(b, texts, count);
 	if (is_ready_made(b, texts, count))
 		return write_ready_made(b, texts, is_hash ? count / 2 : count) ? PUT_NEW : PUT_FULL;
 	for (uint32_t i = 0; i < count; i += 1 + is_hash) {

@@ -218,11 +218,8 @@ fit_leaf(struct allocator *a, struct tree *t, struct tree_cursor *c)
 {
 	struct shape shape = leaf_least_shape(c->at[0].node);
 	size_t size = leaf_packed_size_as(c->at[0].node, shape);
-	if (a->usable(a, size) >= c->at[0].node->size)
-		return;
-	enum overdraw before = allocator_allow(a, OVERDRAW_NONE);
-	resize_leaf(a, t, c, shape, size);
-	allocator_allow(a, before);
+	if (a->usable(a, size) < c->at[0].node->size && !allocator_is_exhausted(a))
+		resize_leaf(a, t, c, shape, size);
 }
 
 bool
