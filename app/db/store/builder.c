@@ -4,8 +4,10 @@
 #include "app/db/store/builder.h"
 
 #include "app/db/store/collection_forms.h"
+#include "app/db/store/label_tree.h"
 #include "app/db/store/order.h"
 #include "app/db/store/tree_fill.h"
+#include "app/db/store/zset_index.h"
 #include "proto/base/assert.h"
 #include "proto/base/compiler.h"
 
@@ -167,7 +169,7 @@ name_numbers(struct builder *b)
 		struct item item = {.name.at = (const uint8_t *)text};
 		item.name.len = number_format(key_number(staged->key), text);
 		staged->hash = name_key(b->rules, item.name);
-		if (!staging_texts(&b->batch, b->allocator, &item, LEAF_BLOB, &staged->at))
+		if (!staging_texts(&b->batch, b->allocator, &item, &staged->at))
 			return false;
 	}
 	return true;
@@ -190,7 +192,7 @@ write_set(struct builder *b)
 	return shape_is_by_hash(t->shape) ? fill_by_hash(b, by_hash) : fill(b, t, 0);
 }
 
-/* A zset's score is staged as the value, which is how its tree of names stores it. */
+/* A zset's score is staged as the value. */
 static double
 staged_score(const struct builder *b, const struct staged *staged)
 {
@@ -199,22 +201,11 @@ staged_score(const struct builder *b, const struct staged *staged)
 	return score;
 }
 
-static uint64_t
-rank_in_scores(const struct builder *b, uint32_t index)
-{
-	struct tree_cursor at;
-	struct item item = staging_item(&b->batch, &b->batch.items[index]);
-	tree_find(&b->c->scores, item.key, item.name, &at);
-	return tree_rank(&at);
-}
-
-/* The batches of a file come before all earlier ones, since it begins with the highest score. */
-static bool
-write_scores(struct builder *b)
+static void
+sort_by_score(struct builder *b)
 {
 	struct staging *s = &b->batch;
 	struct tree *t = &b->c->scores;
-	struct tree_cursor at;
 	for (uint32_t i = 0; i < s->count; i++) {
 		prefetch_texts(s, i);
 		double score = staged_score(b, &s->items[i]);
@@ -222,17 +213,6 @@ write_scores(struct builder *b)
 		t->shape = shape_with_score(t->shape, score);
 	}
 	staging_sort(s);
-	if (rank_in_scores(b, s->count - 1) == 0)
-		return fill(b, t, 0);
-	if (rank_in_scores(b, 0) == t->count)
-		return fill(b, t, t->count);
-	for (uint32_t i = 0; i < s->count; i++) {
-		struct item item = item_for(b, &s->items[i], t->shape);
-		tree_find(t, item.key, item.name, &at);
-		if (!tree_insert(b->allocator, t, &at, &item))
-			return false;
-	}
-	return true;
 }
 
 static bool
@@ -243,10 +223,55 @@ write_first(struct builder *b)
 		return write_set(b);
 	if (c->type == VALUE_HASH)
 		return stays_small(b) ? fill(b, &c->items, 0) : fill_by_hash(b, pairs_by_hash);
-	if (stays_small(b))
-		return write_scores(b);
-	c->scores.shape = large_scores;
-	return fill_by_hash(b, pairs_by_hash) && write_scores(b);
+	if (!stays_small(b))
+		c->scores.shape = any_scores;
+	sort_by_score(b);
+	return fill(b, &c->scores, 0) &&
+	       (stays_small(b) || zset_index_enter_staged(b->allocator, c, &b->batch));
+}
+
+/* Returns whether a large zset has one of the batch's names already. */
+static bool
+has_old_member(const struct builder *b)
+{
+	const struct staging *s = &b->batch;
+	struct zset_place place;
+	for (uint32_t i = 0; i < s->count; i++) {
+		if (i + PREFETCHED_AHEAD < s->count)
+			label_prefetch(&b->c->index->entries, s->items[i + PREFETCHED_AHEAD].hash,
+				       true);
+		place.key = s->items[i].hash;
+		if (zset_index_find(b->c, staging_item(s, &s->items[i]).name, &place))
+			return true;
+	}
+	return false;
+}
+
+/* Adds a later batch to a large zset. Those of a file come before all earlier ones, since it begins
+ * with the highest score. */
+static enum put_result
+merge_scores(struct builder *b)
+{
+	struct staging *s = &b->batch;
+	struct collection *c = b->c;
+	struct tree_cursor at;
+	if (has_repeats(s) || has_old_member(b))
+		return PUT_OLD;
+	sort_by_score(b);
+	struct item first = staging_item(s, s->items),
+		    last = staging_item(s, s->items + s->count - 1);
+	bool is_before = zset_index_follows(c->index, &last);
+	tree_find(&c->scores, first.key, first.name, &at);
+	if (is_before || tree_at_end(&at))
+		return fill(b, &c->scores, is_before ? 0 : c->scores.count) &&
+				       zset_index_enter_staged(b->allocator, c, s)
+			       ? PUT_NEW
+			       : PUT_FULL;
+	for (const struct staged *x = s->items; x < s->items + s->count; x++)
+		if (zset_put(b->allocator, b->rules, c, staging_item(s, x).name,
+			     staged_score(b, x)) == PUT_FULL)
+			return PUT_FULL;
+	return PUT_NEW;
 }
 
 /* Inserts a later batch into a collection that is ordered by hash. */
@@ -266,7 +291,7 @@ merge(struct builder *b)
 		if (!tree_insert(b->allocator, t, &at, &item))
 			return PUT_FULL;
 	}
-	return b->c->type != VALUE_ZSET || write_scores(b) ? PUT_NEW : PUT_FULL;
+	return PUT_NEW;
 }
 
 static void
@@ -287,7 +312,7 @@ write_batch(struct builder *b)
 		return PUT_NEW;
 	choose_encoding(b);
 	if (b->written) {
-		result = merge(b);
+		result = b->c->type == VALUE_ZSET ? merge_scores(b) : merge(b);
 	} else if (is_checked_late(b) && has_repeats(&b->batch)) {
 		result = PUT_OLD;
 	} else {
@@ -331,8 +356,10 @@ static bool
 puts_singly(const struct builder *b)
 {
 	const struct tree *items = &b->c->items;
-	return b->written &&
-	       (b->mode == BUILD_REPLACING || items->count == 0 || !shape_is_by_hash(items->shape));
+	bool is_large = b->c->type == VALUE_ZSET
+				? b->c->index != NULL
+				: items->count > 0 && shape_is_by_hash(items->shape);
+	return b->written && (b->mode == BUILD_REPLACING || !is_large);
 }
 
 /* Stages an item, in the place of the one with its name if that is not NULL. */
@@ -340,9 +367,8 @@ static inline enum put_result
 stage_as(struct builder *b, struct staged *same, const struct item *item, uint32_t hash)
 {
 	struct staging *s = &b->batch;
-	size_t blob_min = b->c->type == VALUE_ZSET ? SHARED_MIN : ITEM_INLINE_MAX + 1;
 	struct staged *to = same != NULL ? same : &s->items[s->count];
-	if (!staging_texts(s, b->allocator, item, blob_min, &to->at))
+	if (!staging_texts(s, b->allocator, item, &to->at))
 		return PUT_FULL;
 	to->key = item->key;
 	to->hash = hash;

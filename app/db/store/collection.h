@@ -7,7 +7,7 @@
  *     intset             items: by number, as integers of the bytes that the longest one needs
  *     zset       small   scores: by score, then name; names by linear search. While all scores are
  *                        integers, they have the bytes that the longest one needs
- *                else    scores, and items: by hash of the name, with the score as value
+ *                else    scores, and an index by hash of the name (zset_index.h)
  *     timed hash small   items: by expire time, then name; names by linear search (field_times.h)
  *                else    items: by hash of the name, and their times beside it (time_index.h)
  *     stream             items: nodes of entries; more trees for its groups (stream.h)
@@ -64,7 +64,10 @@ struct collection_rules {
 };
 
 struct collection {
-	struct tree items;
+	union [[gnu::packed]] {
+		struct tree items;
+		struct zset_index *index; /* of a zset, unless it is small */
+	};
 	uint8_t type : 3;     /* enum value_type */
 	uint8_t timed : 1;    /* a hash whose fields may have times */
 	uint8_t encoding : 3; /* enum encoding */
@@ -110,9 +113,7 @@ struct collection *collection_ref(struct allocator *a, const struct collection *
 /* The same for a snapshot (references.h). The result may only be read and released. */
 struct collection *collection_keep(struct allocator *a, const struct collection *c);
 /* The same for a copy that shares nothing, and so takes as much memory as it will after a load. */
-[[nodiscard]] struct collection *collection_copy(struct allocator *a,
-						 const struct collection_rules *rules,
-						 const struct collection *c);
+[[nodiscard]] struct collection *collection_copy(struct allocator *a, const struct collection *c);
 void collection_check(const struct collection *c);
 
 /* Returns the tree with all items in their order: scores of a zset, items of others. */
@@ -155,9 +156,10 @@ struct collection *collection_timed(struct allocator *a, bool small);
 /* The result of a search by name, with which one edit of that member needs no second search. */
 struct zset_place {
 	bool found;
-	uint32_t key; /* of the name, unless the zset is small */
-	double score; /* if it was found */
-	struct tree_cursor at;
+	uint32_t key;             /* of the name, unless the zset is small */
+	double score;             /* if it was found */
+	struct tree_cursor at;    /* likewise, in scores */
+	struct tree_cursor entry; /* in the index, if there is one */
 };
 
 /* Returns whether the member exists. hint (lookahead.h) may be NULL. */
@@ -168,8 +170,7 @@ enum put_result zset_put_found(struct allocator *a, const struct collection_rule
 			       struct collection *c, struct span name, double score,
 			       struct zset_place *place);
 /* Removes the member that zset_find() has found. Returns false if there is no memory. */
-bool zset_remove_found(struct allocator *a, struct collection *c, struct span name,
-		       struct zset_place *place);
+bool zset_remove_found(struct allocator *a, struct collection *c, struct zset_place *place);
 /* Returns whether the member exists, and sets *score if so. */
 bool zset_score(const struct collection_rules *rules, struct collection *c, struct span name,
 		double *score);
@@ -200,7 +201,8 @@ double item_score(const struct item *item); /* of an item in scores */
 /* Visits at least want items, if there are so many. Begin with cursor 0. Returns the next cursor,
  * or 0 at the end. visit must not change the collection, and its item is valid only during the
  * call. */
-uint64_t collection_scan(struct collection *c, uint64_t cursor, uint64_t want,
+uint64_t collection_scan(const struct collection_rules *rules, struct collection *c,
+			 uint64_t cursor, uint64_t want,
 			 void (*visit)(void *owner, const struct item *item), void *owner);
 
 /* This lists deleted collections that are too large to be freed at once (lazy free). Its owner

@@ -6,7 +6,6 @@
 #include "app/db/store/stream.h"
 #include "proto/base/bytes.h"
 
-#define SHARED_MIN 64u /* a zset's names from this length on are one blob for both trees */
 /* A set of strings is searched linearly within these limits, which are Valkey's defaults. */
 #define SMALL_SET_MAX      128u
 #define SMALL_SET_NAME_MAX 64u
@@ -17,8 +16,8 @@ static const struct shape by_position = {0}, pairs = {.has_value = 1},
 			  pairs_by_hash = {.key_size = 4, .has_value = 1, .scattered = 1},
 			  pairs_by_time = {.key_size = 6, .has_value = 1},
 			  integer_scores = {.key_size = 2, .key_form = KEY_SCORE},
-			  small_scores = {.key_size = 8},
-			  large_scores = {.key_size = 8, .scattered = 1};
+			  any_scores = {.key_size = 8},
+			  hashes_by_time = {.key_size = 8, .scattered = 1};
 
 /* Returns the size of the collection's own allocation. */
 static inline size_t
@@ -30,9 +29,16 @@ collection_size(const struct collection *c)
 					 : offsetof(struct collection, scores);
 }
 
-/* Builds the tree by name of a zset that has only its scores. Returns false without memory. */
-bool zset_index_names(struct allocator *a, const struct collection_rules *rules,
-		      struct collection *c);
+static inline bool
+shape_equal(struct shape a, struct shape b)
+{
+	return memcmp(&a, &b, sizeof(a)) == 0;
+}
+
+/* Stores the same items in another form. Used for small collections only, and for intsets up to the
+ * size that their directive allows. Returns false if there is no memory. */
+bool collection_reshape(struct allocator *a, const struct collection_rules *rules, struct tree *t,
+			struct shape shape);
 
 static inline uint32_t
 name_key(const struct collection_rules *rules, struct span name)
@@ -83,5 +89,5 @@ shape_with_score(struct shape shape, double score)
 	if (shape.key_form != KEY_SCORE)
 		return shape;
 	bool fits = score > -0x1p55 && score < 0x1p55 && score == (double)(int64_t)score;
-	return fits ? shape_with_number(shape, (int64_t)score) : small_scores;
+	return fits ? shape_with_number(shape, (int64_t)score) : any_scores;
 }

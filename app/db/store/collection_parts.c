@@ -4,21 +4,20 @@
 #include <string.h>
 
 #include "app/db/store/collection_forms.h"
-#include "app/db/store/order.h"
+#include "app/db/store/zset_index.h"
 #include "proto/base/assert.h"
 #include "proto/base/compiler.h"
 
-#define FREE_AT_ONCE   8u                        /* nodes that are freed at once */
-#define ADDRESS_MAX    ((UINT64_C(1) << 48) - 1) /* the highest user-space address */
-#define TREES_MAX      10u
-#define STEPS_PER_NAME 2u /* to find a member in the other tree, and to move it */
+#define FREE_AT_ONCE 8u                        /* nodes that are freed at once */
+#define ADDRESS_MAX  ((UINT64_C(1) << 48) - 1) /* the highest user-space address */
+#define TREES_MAX    10u
 
 struct parts {
 	struct tree *trees[TREES_MAX];
 	unsigned count;
-	/* The last tree may be an index, whose blobs are those of the tree before it; else NULL. */
-	struct tree *index;
-	struct collection *times; /* its trees are in the list too; may be NULL */
+	/* Some trees may be in a second allocation: the index of a zset, or the times of a hash. */
+	void *annex;
+	size_t annex_size;
 };
 
 static void
@@ -32,29 +31,38 @@ list_stream(struct stream_value *s, struct parts *p)
 		p->trees[p->count++] = trees[i];
 }
 
-static struct collection *
-times_of(const struct collection *c)
-{
-	return collection_has_index(c) ? c->times : NULL;
-}
-
 static ALWAYS_INLINE void
 parts_of(const struct collection *collection, struct parts *p)
 {
 	struct collection *c = (struct collection *)(uintptr_t)collection;
 	p->count = 0;
-	p->index = NULL;
-	p->times = times_of(c);
-	struct collection *zset = c->type == VALUE_ZSET ? c : p->times;
-	if (c->type != VALUE_ZSET)
-		p->trees[p->count++] = &c->items;
-	if (zset != NULL) {
-		p->trees[p->count++] = &zset->scores;
-		p->trees[p->count++] = &zset->items;
-		p->index = zset == c ? &zset->items : NULL;
+	p->annex = NULL;
+	p->trees[p->count++] = collection_order(c);
+	if (c->type == VALUE_ZSET && c->index != NULL) {
+		p->annex = c->index;
+		p->annex_size = sizeof(*c->index);
+		p->trees[p->count++] = &c->index->entries;
+		p->trees[p->count++] = &c->index->zones;
+		p->trees[p->count++] = &c->index->fences;
+	} else if (collection_has_index(c) && c->times != NULL) {
+		p->annex = c->times;
+		p->annex_size = sizeof(*c->times);
+		p->trees[p->count++] = &c->times->scores;
+		p->trees[p->count++] = &c->times->items;
 	} else if (c->type == VALUE_STREAM) {
 		list_stream(stream_of(c), p);
 	}
+}
+
+/* Gives the collection another address of its annex, and lists its parts anew. */
+static void
+set_annex(struct collection *c, void *annex, struct parts *p)
+{
+	if (c->type == VALUE_ZSET)
+		c->index = annex;
+	else
+		c->times = annex;
+	parts_of(c, p);
 }
 
 /* Returns the memory of the parts that are not trees. */
@@ -62,7 +70,7 @@ static size_t
 headers_memory(const struct allocator *a, const struct collection *c, const struct parts *p)
 {
 	return a->usable(a, collection_size(c)) +
-	       (p->times != NULL ? a->usable(a, collection_size(p->times)) : 0);
+	       (p->annex != NULL ? a->usable(a, p->annex_size) : 0);
 }
 
 /* A collection's ranks run through all its trees. Returns the tree that has this one, or NULL
@@ -79,26 +87,30 @@ tree_with(const struct parts *p, uint64_t rank, uint64_t *first)
 
 /* ---- sharing and copying ---- */
 
-static struct collection *
-copy_header(struct allocator *a, const struct collection *c)
+static void *
+copy_of(struct allocator *a, const void *header, size_t size)
 {
-	struct collection *copy = a->alloc(a, collection_size(c));
-	return copy != NULL ? memcpy(copy, c, collection_size(c)) : NULL;
+	void *copy = a->alloc(a, size);
+	return copy != NULL ? memcpy(copy, header, size) : NULL;
 }
 
 static struct collection *
 share(struct allocator *a, const struct collection *c, enum reference_kind kind)
 {
 	struct parts p;
-	struct collection *ref = copy_header(a, c);
+	struct collection *ref = copy_of(a, c, collection_size(c));
 	if (ref == NULL)
 		return NULL;
 	ASSERT(!c->kept);
-	if (times_of(c) != NULL && (ref->times = copy_header(a, c->times)) == NULL) {
-		a->release(a, ref, collection_size(c));
-		return NULL;
-	}
 	parts_of(ref, &p);
+	if (p.annex != NULL) {
+		void *annex = copy_of(a, p.annex, p.annex_size);
+		if (annex == NULL) {
+			a->release(a, ref, collection_size(c));
+			return NULL;
+		}
+		set_annex(ref, annex, &p);
+	}
 	for (unsigned i = 0; i < p.count; i++)
 		if (p.trees[i]->root != NULL)
 			references_add_as(&p.trees[i]->root->references, kind);
@@ -120,27 +132,22 @@ collection_keep(struct allocator *a, const struct collection *c)
 	return share(a, c, REFERENCE_KEPT);
 }
 
-/* An index is built anew, so that both trees have the same blobs again. */
 static bool
-unshare(struct allocator *a, const struct collection_rules *rules, struct collection *c)
+unshare(struct allocator *a, struct collection *c)
 {
 	struct parts p;
 	parts_of(c, &p);
-	bool has_index = p.index != NULL && p.index->count > 0;
-	if (has_index)
-		tree_release(a, p.index);
 	for (unsigned i = 0; i < p.count; i++)
 		if (!tree_unshare(a, p.trees[i]))
 			return false;
-	return !has_index || zset_index_names(a, rules, c);
+	return true;
 }
 
 struct collection *
-collection_copy(struct allocator *a, const struct collection_rules *rules,
-		const struct collection *c)
+collection_copy(struct allocator *a, const struct collection *c)
 {
 	struct collection *copy = collection_ref(a, c);
-	if (copy == NULL || unshare(a, rules, copy))
+	if (copy == NULL || unshare(a, copy))
 		return copy;
 	collection_destroy(a, copy);
 	return NULL;
@@ -155,7 +162,7 @@ collection_memory(const struct allocator *a, const struct collection *c, uint64_
 	parts_of(c, &p);
 	size_t bytes = headers_memory(a, c, &p);
 	for (unsigned i = 0; i < p.count; i++)
-		bytes += tree_memory(a, p.trees[i], p.trees[i] != p.index, samples);
+		bytes += tree_memory(a, p.trees[i], samples);
 	return bytes;
 }
 
@@ -170,7 +177,7 @@ collection_measure_some(const struct allocator *a, const struct collection *c, u
 		if (*steps == 0)
 			return false;
 		*rank -= first;
-		*bytes += tree_leaf_memory(a, t, t != p.index, rank, steps);
+		*bytes += tree_leaf_memory(a, t, rank, steps);
 		*rank += first;
 	}
 	*bytes += headers_memory(a, c, &p);
@@ -179,45 +186,6 @@ collection_measure_some(const struct allocator *a, const struct collection *c, u
 
 /* ---- moving ---- */
 
-/* Moves the blob of a member of an index, if only that and the tree of scores refer to it. */
-static void
-move_name(struct allocator *a, const struct tree *scores, struct tree_cursor *by_name)
-{
-	struct item item = tree_item(by_name);
-	struct tree_cursor by_score;
-	double score;
-	if (item.name_blob == NULL || item.name_blob->references != 2)
-		return;
-	memcpy(&score, item.value.at, sizeof(score));
-	bool there = tree_find(scores, score_key(score), item.name, &by_score);
-	ASSERT(there);
-	if (tree_item(&by_score).name_blob != item.name_blob || tree_is_shared_at(&by_score))
-		return;
-	struct blob *moved = blob_move(a, item.name_blob);
-	leaf_replace_name_blob(by_name->at[0].node, by_name->at[0].index, by_name->skip, moved);
-	leaf_replace_name_blob(by_score.at[0].node, by_score.at[0].index, by_score.skip, moved);
-}
-
-/* Does so for members of one leaf from this rank on, and returns the rank behind them. */
-static uint64_t
-move_names(struct allocator *a, const struct parts *p, uint64_t rank, unsigned *steps)
-{
-	struct tree_cursor at;
-	tree_seek(p->index, rank, &at);
-	ASSERT(at.levels > 0);
-	uint64_t end = rank + at.at[0].node->count - at.at[0].index;
-	if (!at.at[0].node->had_blobs || tree_is_shared_at(&at)) {
-		steps_spend(steps, 1);
-		return end;
-	}
-	for (; rank<end && * steps> 0; rank++, tree_next(&at)) {
-		move_name(a, p->trees[p->count - 2], &at);
-		steps_spend(steps, STEPS_PER_NAME);
-	}
-	return rank;
-}
-
-/* The ranks behind the last tree stand for the members of the index once more. */
 bool
 collection_move_some(struct allocator *a, struct collection **moved, uint64_t *rank,
 		     unsigned *steps)
@@ -225,18 +193,15 @@ collection_move_some(struct allocator *a, struct collection **moved, uint64_t *r
 	struct parts p;
 	uint64_t first;
 	struct collection *c = *moved = a->move(a, *moved, collection_size(*moved));
-	if (times_of(c) != NULL)
-		c->times = a->move(a, c->times, collection_size(c->times));
 	parts_of(c, &p);
-	for (;;) {
-		struct tree *t = tree_with(&p, *rank, &first);
-		if (t == NULL && (p.index == NULL || *rank - first >= p.index->count))
-			return true;
+	if (p.annex != NULL)
+		set_annex(c, a->move(a, p.annex, p.annex_size), &p);
+	for (struct tree *t; (t = tree_with(&p, *rank, &first)) != NULL;) {
 		if (*steps == 0)
 			return false;
-		*rank = first + (t != NULL ? tree_move_leaf(a, t, *rank - first, steps)
-					   : move_names(a, &p, *rank - first, steps));
+		*rank = first + tree_move_leaf(a, t, *rank - first, steps);
 	}
+	return true;
 }
 
 /* ---- checking ---- */
@@ -248,15 +213,15 @@ collection_check(const struct collection *c)
 	parts_of(c, &p);
 	for (unsigned i = 0; i < p.count; i++)
 		tree_check(p.trees[i]);
-	ASSERT(p.index == NULL || p.index->count == 0 ||
-	       p.index->count == p.trees[p.count - 2]->count);
 	ASSERT(!c->timed || c->type == VALUE_HASH);
-	ASSERT(!c->timed || p.times != NULL || c->items.count <= SMALL_MAX);
-	if (p.times != NULL) {
-		ASSERT(p.times->type == VALUE_ZSET);
-		ASSERT(collection_count(p.times) <= c->items.count);
-		ASSERT(p.times->items.count == p.times->scores.count);
+	ASSERT(!c->timed || p.annex != NULL || c->items.count <= SMALL_MAX);
+	if (c->timed && p.annex != NULL) {
+		ASSERT(c->times->type == VALUE_ZSET);
+		ASSERT(collection_count(c->times) <= c->items.count);
+		ASSERT(c->times->items.count == c->times->scores.count);
 	}
+	if (c->type == VALUE_ZSET && c->index != NULL)
+		zset_index_check(c);
 	if (c->type == VALUE_STREAM)
 		stream_check((const struct stream_value *)c);
 }
@@ -274,8 +239,8 @@ release_some(struct allocator *a, struct collection *c, unsigned *steps)
 			return false;
 	if (c->kept)
 		allocator_count_kept(a, -headers_memory(a, c, &p));
-	if (p.times != NULL)
-		a->release(a, p.times, collection_size(p.times));
+	if (p.annex != NULL)
+		a->release(a, p.annex, p.annex_size);
 	a->release(a, c, collection_size(c));
 	return true;
 }

@@ -194,10 +194,10 @@ prefetch_collections(struct keyspace *ks, const struct entry *const *entries, si
 			prefetch_line(collections[found++]);
 	}
 	for (size_t i = 0; i < found && !shared; i++) {
-		prefetch_root(collections[i]->items.root);
-		if (collections[i]->type == VALUE_ZSET)
-			prefetch_root(collections[i]->scores.root);
-		large += collections[i]->items.count >= TREE_UNCACHED_MIN;
+		const struct collection *c = collections[i];
+		const struct tree *t = c->type == VALUE_ZSET ? &c->scores : &c->items;
+		prefetch_root(t->root);
+		large += t->count >= TREE_UNCACHED_MIN;
 	}
 	if (found > 0)
 		ks->collection_groups = COLLECTION_GROUPS;

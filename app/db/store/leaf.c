@@ -22,6 +22,9 @@ static_assert(sizeof(struct tree_node) +
 			      LEAF_ITEMS_MIN * (size_t)(8 + 2 + 2 * (1 + ITEM_INLINE_MAX)) <=
 		      LEAF_MAX,
 	      "any LEAF_ITEMS_MIN items must fit in a leaf");
+static_assert(sizeof(struct tree_node) + LEAF_ITEMS_MIN * (size_t)(8 + 1 + ITEM_INLINE_MAX) <=
+		      LEAF_MAX / 2,
+	      "and in one of a sorted set");
 
 int
 name_compare(struct span a, struct span b)
@@ -388,10 +391,24 @@ leaf_texts(const struct tree_node *leaf, unsigned from, size_t skip, unsigned co
 
 /* ---- searching ---- */
 
+struct known_skip { /* leaf_skip() of some index, from which that of a near one follows quickly */
+	unsigned index;
+	size_t skip;
+};
+
+static inline size_t
+skip_from(const struct tree_node *leaf, struct known_skip *known, unsigned index)
+{
+	known->skip += index >= known->index ? leaf_texts_size(leaf, known->index, index)
+					     : -leaf_texts_size(leaf, index, known->index);
+	known->index = index;
+	return known->skip;
+}
+
 /* Compares an item with a key and a name. shape is the leaf's. */
 static ALWAYS_INLINE int
 compare_at(const struct tree_node *leaf, struct shape shape, unsigned index, uint64_t key,
-	   struct span name)
+	   struct span name, struct known_skip *known)
 {
 	uint64_t here = key_read(place_at(leaf, index), shape);
 	struct span text;
@@ -399,8 +416,10 @@ compare_at(const struct tree_node *leaf, struct shape shape, unsigned index, uin
 	if (here != key || shape.key_form == KEY_NUMBER)
 		return (here > key) - (here < key);
 	const uint8_t *lengths = leaf_lengths_at(leaf, index);
-	text_read(texts_at(leaf, lengths, shape.scattered ? 0 : leaf_skip(leaf, index)), *lengths,
-		  &text, &blob);
+	if (name.len == 0 && *lengths != LEAF_BLOB)
+		return *lengths > 0;
+	text_read(texts_at(leaf, lengths, shape.scattered ? 0 : skip_from(leaf, known, index)),
+		  *lengths, &text, &blob);
 	return name_compare(text, name);
 }
 
@@ -408,11 +427,12 @@ static ALWAYS_INLINE unsigned
 search_as(const struct tree_node *leaf, struct shape shape, uint64_t key, struct span name,
 	  bool *found)
 {
+	struct known_skip known = {};
 	unsigned from = 0, to = leaf->count;
 	*found = false;
 	while (from < to) {
 		unsigned middle = (from + to) / 2;
-		int order = compare_at(leaf, shape, middle, key, name);
+		int order = compare_at(leaf, shape, middle, key, name, &known);
 		if (order == 0) {
 			*found = true;
 			return middle;
@@ -440,17 +460,18 @@ leaf_search_near(const struct tree_node *leaf, unsigned index, uint64_t key, str
 {
 	static const struct shape by_hash = {.key_size = sizeof(uint32_t), .scattered = 1};
 	const struct shape shape = leaf->shape;
+	struct known_skip known = {};
 	int order = -1;
 	if (shape_is_by_hash(shape)) {
 		index = walk_to_hash(leaf, index, key);
 		while (index < leaf->count &&
-		       (order = compare_at(leaf, by_hash, index, key, name)) < 0)
+		       (order = compare_at(leaf, by_hash, index, key, name, &known)) < 0)
 			index++;
 	} else {
 		while (index > 0 && key_read(place_at(leaf, index - 1), shape) >= key)
 			index--;
 		while (index < leaf->count &&
-		       (order = compare_at(leaf, shape, index, key, name)) < 0)
+		       (order = compare_at(leaf, shape, index, key, name, &known)) < 0)
 			index++;
 	}
 	*found = order == 0;
@@ -688,14 +709,6 @@ leaf_overwrite(struct tree_node *leaf, unsigned index, size_t skip, struct span 
 	if (value.len > 0)
 		memmove((uint8_t *)(uintptr_t)item.value.at, value.at, value.len);
 	return true;
-}
-
-void
-leaf_replace_name_blob(struct tree_node *leaf, unsigned index, size_t skip, struct blob *blob)
-{
-	const uint8_t *lengths = leaf_lengths_at(leaf, index);
-	ASSERT(lengths[0] == LEAF_BLOB);
-	memcpy(texts_at(leaf, lengths, skip), &blob, sizeof(blob));
 }
 
 void

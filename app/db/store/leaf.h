@@ -42,7 +42,7 @@
 enum key_form {
 	KEY_PLAIN,
 	/* Made by number_key() and stored as an integer. Items have no texts: the name is the
-	 * integer. */
+	 * integer. With has_value, four bytes follow it in the place (label_tree.h). */
 	KEY_NUMBER,
 	KEY_SCORE, /* made by score_key() from integers, and stored as those */
 };
@@ -76,10 +76,20 @@ shape_is_compact(struct shape shape)
 	return shape.key_size == 0 || !(shape.scattered || shape.has_value);
 }
 
+/* An edit moves half of a leaf whose texts are not scattered. So the two such trees of a large
+ * sorted set, whose leaves are seldom in a cache, have smaller ones. */
+static inline size_t
+leaf_usual_max(struct shape shape)
+{
+	if (shape.key_form == KEY_NUMBER)
+		return shape.has_value ? LEAF_MAX / 4 : LEAF_MAX;
+	return shape.key_size == sizeof(uint64_t) && !shape.scattered ? LEAF_MAX / 2 : LEAF_MAX;
+}
+
 static inline size_t
 leaf_max(struct shape shape)
 {
-	return shape.key_size == 0 && shape.scattered ? LEAF_WIDE_MAX : LEAF_MAX;
+	return shape.key_size == 0 && shape.scattered ? LEAF_WIDE_MAX : leaf_usual_max(shape);
 }
 
 struct item {
@@ -126,6 +136,8 @@ leaf_lengths(struct shape shape)
 static inline size_t
 leaf_place_size(struct shape shape)
 {
+	if (shape.key_form == KEY_NUMBER)
+		return shape.key_size + (shape.has_value ? sizeof(uint32_t) : 0);
 	return shape.key_size + (shape.scattered ? sizeof(uint16_t) : 0) + leaf_lengths(shape);
 }
 
@@ -213,8 +225,7 @@ void leaf_remove(struct tree_node *leaf, unsigned index, size_t skip, unsigned c
  * them is a blob. */
 bool leaf_overwrite(struct tree_node *leaf, unsigned index, size_t skip, struct span value);
 
-/* These write another blob's address over the old one. The caller releases the old blob. */
-void leaf_replace_name_blob(struct tree_node *leaf, unsigned index, size_t skip, struct blob *blob);
+/* Writes another blob's address over the old one. The caller releases the old blob. */
 void leaf_replace_value_blob(struct tree_node *leaf, unsigned index, size_t skip,
 			     struct blob *blob);
 

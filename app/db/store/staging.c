@@ -62,11 +62,11 @@ write_text(struct allocator *a, uint8_t *at, uint8_t *length, struct span text, 
 }
 
 bool
-staging_texts(struct staging *s, struct allocator *a, const struct item *item, size_t blob_min,
-	      uint32_t *at)
+staging_texts(struct staging *s, struct allocator *a, const struct item *item, uint32_t *at)
 {
 	struct buffer *b = &s->texts;
-	bool long_name = item->name.len >= blob_min, long_value = item->value.len > ITEM_INLINE_MAX;
+	bool long_name = item->name.len > ITEM_INLINE_MAX,
+	     long_value = item->value.len > ITEM_INLINE_MAX;
 	size_t size = 2 + (long_name ? sizeof(void *) : item->name.len) +
 		      (long_value ? sizeof(void *) : item->value.len);
 	if (size > b->size - b->len &&

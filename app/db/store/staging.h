@@ -24,10 +24,8 @@ struct staging { /* all zero: empty */
 
 /* Makes room for so many items in all. */
 bool staging_reserve(struct staging *s, struct allocator *a, uint32_t count);
-/* Copies a name and a value, and sets *at. A name from blob_min bytes on becomes a blob, as does a
- * value that is too long for a leaf. */
-bool staging_texts(struct staging *s, struct allocator *a, const struct item *item, size_t blob_min,
-		   uint32_t *at);
+/* Copies a name and a value, and sets *at. A text that is too long for a leaf becomes a blob. */
+bool staging_texts(struct staging *s, struct allocator *a, const struct item *item, uint32_t *at);
 /* Returns the item of this name, or NULL. */
 struct staged *staging_find(struct staging *s, uint32_t hash, struct span name);
 /* Returns whether these hashes of names, at most SMALL_MAX, are all different. */

@@ -17,7 +17,7 @@ time_index_create(struct allocator *a)
 	if (times != NULL)
 		*times = (struct collection){.type = VALUE_ZSET,
 					     .items = tree_empty(pairs_by_hash),
-					     .scores = tree_empty(large_scores)};
+					     .scores = tree_empty(hashes_by_time)};
 	return times;
 }
 

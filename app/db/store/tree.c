@@ -25,11 +25,9 @@
 #define CHILDREN_FIRST  4u
 #define FITTED_LEAVES   8u /* in a larger tree, the unused room of its outer leaves is little */
 #define SPARE_PER_CHUNK (LEAF_MAX / 16)
-/* A node smaller than SMALL_* is joined with a neighbour if the result is at most JOINED_*, which
- * leaves a quarter of it free. */
-#define SMALL_CHUNK     (LEAF_MAX / 4)
+/* A node that is less than a quarter full is joined with a neighbour, if that leaves a quarter of
+ * the result free. */
 #define SMALL_CHILDREN  (TREE_CHILDREN_MAX / 4)
-#define JOINED_CHUNK    ((size_t)LEAF_MAX / 4 * 3)
 #define JOINED_CHILDREN (TREE_CHILDREN_MAX / 4 * 3)
 
 static struct tree_node *
@@ -157,15 +155,6 @@ leave(struct allocator *a, struct tree_node *n)
 	} else {
 		a->release(a, n, n->size);
 	}
-}
-
-bool
-tree_is_shared_at(const struct tree_cursor *c)
-{
-	for (unsigned level = c->levels; level-- > 0;)
-		if (references_are_shared(&c->at[level].node->references))
-			return true;
-	return false;
 }
 
 /* Puts another node in the place of the one at this level, which loses a reference. */
@@ -512,7 +501,8 @@ tree_insert_leaf(struct allocator *a, struct tree *t, uint64_t rank, struct tree
 static bool
 is_small(const struct tree_node *n)
 {
-	return n->level == 0 ? leaf_packed_size(n) < SMALL_CHUNK : n->count < SMALL_CHILDREN;
+	return n->level == 0 ? leaf_packed_size(n) < leaf_usual_max(n->shape) / 4
+			     : n->count < SMALL_CHILDREN;
 }
 
 /* Returns a new node with the content of two neighbours, or NULL if that would be too large or
@@ -536,7 +526,7 @@ joined(struct allocator *a, const struct tree_node *left, const struct tree_node
 	}
 	struct shape shape = left->shape.scattered ? left->shape : right->shape;
 	size_t size = leaf_packed_size_as(left, shape) + leaf_packed_size_as(right, shape);
-	if (size > JOINED_CHUNK)
+	if (size > leaf_usual_max(shape) / 4 * 3)
 		return NULL;
 	n = leaf_create(a, shape, size);
 	if (n == NULL)
@@ -778,7 +768,8 @@ tree_set_key(struct allocator *a, struct tree *t, struct tree_cursor *c, const s
 	if (to.at[0].node == leaf && !t->shape.scattered &&
 	    size <= leaf_free(leaf) + leaf->place_size + leaf_own_size(leaf, c->at[0].index))
 		return move_in_leaf(a, c, to.at[0].index, *item);
-	bool stays = to.at[0].node != leaf && leaf_packed_size(to.at[0].node) + size <= LEAF_MAX;
+	bool stays = to.at[0].node != leaf &&
+		     leaf_packed_size(to.at[0].node) + size <= leaf_max(t->shape);
 	uint64_t rank = stays ? 0 : tree_rank(c) + (item->key < leaf_key(leaf, c->at[0].index));
 	if (!tree_insert(a, t, &to, item))
 		return false;
@@ -882,18 +873,17 @@ blobs_memory(const struct allocator *a, const struct tree_node *leaf)
 
 /* Nodes above the leaves are counted with their first child. */
 size_t
-tree_leaf_memory(const struct allocator *a, const struct tree *t, bool blobs, uint64_t *rank,
-		 unsigned *steps)
+tree_leaf_memory(const struct allocator *a, const struct tree *t, uint64_t *rank, unsigned *steps)
 {
 	struct tree_cursor c;
 	tree_seek(t, *rank, &c);
 	ASSERT(c.levels > 0);
 	const struct tree_node *leaf = c.at[0].node;
-	size_t bytes = blobs ? blobs_memory(a, leaf) : 0;
+	size_t bytes = blobs_memory(a, leaf);
 	for (unsigned level = 0; level < c.levels && c.at[level].index == 0; level++)
 		bytes += a->usable(a, c.at[level].node->size);
 	*rank += leaf->count;
-	steps_spend(steps, 1 + (blobs && leaf->had_blobs ? leaf->count / BLOBS_PER_STEP : 0));
+	steps_spend(steps, 1 + (leaf->had_blobs ? leaf->count / BLOBS_PER_STEP : 0));
 	return bytes;
 }
 
@@ -901,7 +891,7 @@ tree_leaf_memory(const struct allocator *a, const struct tree *t, bool blobs, ui
 #define ITEMS_PER_SAMPLE 128u /* with fewer, a walk costs little more than the samples */
 
 static size_t
-sampled_memory(const struct allocator *a, const struct tree *t, bool blobs, uint64_t samples)
+sampled_memory(const struct allocator *a, const struct tree *t, uint64_t samples)
 {
 	uint64_t items = t->count / samples;
 	size_t bytes = 0;
@@ -910,20 +900,20 @@ sampled_memory(const struct allocator *a, const struct tree *t, bool blobs, uint
 		tree_seek(t, i * items + items / 2, &c);
 		ASSERT(c.levels > 0);
 		const struct tree_node *leaf = c.at[0].node;
-		size_t size = a->usable(a, leaf->size) + (blobs ? blobs_memory(a, leaf) : 0);
+		size_t size = a->usable(a, leaf->size) + blobs_memory(a, leaf);
 		bytes += size * items / leaf->count;
 	}
 	return bytes;
 }
 
 size_t
-tree_memory(const struct allocator *a, const struct tree *t, bool blobs, uint64_t samples)
+tree_memory(const struct allocator *a, const struct tree *t, uint64_t samples)
 {
 	size_t bytes = 0;
 	uint64_t leaves = samples > SAMPLES_MIN ? samples : SAMPLES_MIN;
 	if (samples > 0 && t->count / ITEMS_PER_SAMPLE > leaves)
-		return sampled_memory(a, t, blobs, leaves);
+		return sampled_memory(a, t, leaves);
 	for (uint64_t rank = 0; rank < t->count;)
-		bytes += tree_leaf_memory(a, t, blobs, &rank, &(unsigned){0});
+		bytes += tree_leaf_memory(a, t, &rank, &(unsigned){0});
 	return bytes;
 }

@@ -171,13 +171,11 @@ void tree_release(struct allocator *a, struct tree *t);
  * have other references. The leaf and each blob take one of *steps. Returns the rank behind that
  * leaf. The rank must be below t->count. */
 uint64_t tree_move_leaf(struct allocator *a, struct tree *t, uint64_t rank, unsigned *steps);
-/* Returns the memory of all nodes, and of their blobs if wanted, as the allocator counts it. For a
+/* Returns the memory of all nodes and their blobs, as the allocator counts it. For a
  * large tree it is estimated from at least so many leaves. With 0 it visits the whole tree. */
-size_t tree_memory(const struct allocator *a, const struct tree *t, bool blobs, uint64_t samples);
+size_t tree_memory(const struct allocator *a, const struct tree *t, uint64_t samples);
 /* Returns the part of that for the leaf which begins at *rank, and sets *rank behind it. */
-size_t tree_leaf_memory(const struct allocator *a, const struct tree *t, bool blobs, uint64_t *rank,
+size_t tree_leaf_memory(const struct allocator *a, const struct tree *t, uint64_t *rank,
 			unsigned *steps);
-/* Returns whether a node on the cursor's path has other references. */
-bool tree_is_shared_at(const struct tree_cursor *c);
 /* Asserts every invariant. */
 void tree_check(const struct tree *t);

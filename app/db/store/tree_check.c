@@ -9,13 +9,15 @@ check_leaf(const struct tree_node *n)
 {
 	struct item before = {0};
 	struct leaf_walk w = {0};
+	const bool has_twins = n->shape.key_form == KEY_NUMBER && n->shape.has_value;
 	ASSERT(n->size <= leaf_max(n->shape) && n->low <= n->size);
 	ASSERT(sizeof(*n) + n->count * leaf_place_size(n->shape) <= n->low);
 	while (leaf_walk(n, &w)) {
 		ASSERT(w.item.name_blob == NULL || w.item.name_blob->references > 0);
 		ASSERT(n->had_blobs || (w.item.name_blob == NULL && w.item.value_blob == NULL));
 		ASSERT(w.next == 1 || n->shape.key_size == 0 || before.key < w.item.key ||
-		       (before.key == w.item.key && name_compare(before.name, w.item.name) < 0));
+		       (before.key == w.item.key &&
+			(has_twins || name_compare(before.name, w.item.name) < 0)));
 		before = w.item;
 	}
 	ASSERT(w.skip == n->live);

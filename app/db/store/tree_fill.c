@@ -16,7 +16,7 @@ leaf_of(struct tree_filler *f)
 static void
 begin_leaf(struct tree_filler *f)
 {
-	leaf_init(f->leaf, f->tree->shape, LEAF_MAX);
+	leaf_init(f->leaf, f->tree->shape, leaf_usual_max(f->tree->shape));
 }
 
 void

@@ -89,28 +89,47 @@ is_above(const struct child *child, uint64_t key, struct span name)
 	       (child->key == key && name_compare(first_name(child->node), name) > 0);
 }
 
+/* Prefetches the first names of those leaves that a binary search among these may read in its next
+ * three steps, and whose keys will not decide it. So it waits for memory twice, not six times. */
+static NOINLINE void
+prefetch_first_names(const struct child *all, unsigned from, unsigned to, uint64_t key)
+{
+	constexpr unsigned PROBES = 7;
+	struct {
+		unsigned from, to;
+	} ranges[2 * PROBES + 1] = {{from, to}};
+	const struct tree_node *leaves[PROBES];
+	unsigned count = 0;
+	for (unsigned i = 0; i < PROBES; i++) {
+		unsigned middle = (ranges[i].from + ranges[i].to) / 2;
+		if (ranges[i].from >= ranges[i].to)
+			continue;
+		ranges[2 * i + 1] = (typeof(*ranges)){ranges[i].from, middle};
+		ranges[2 * i + 2] = (typeof(*ranges)){middle + 1, ranges[i].to};
+		if (all[middle].key == key)
+			prefetch_line(leaves[count++] = all[middle].node);
+	}
+	while (count-- > 0)
+		leaf_prefetch_texts(leaves[count], 0, 0);
+}
+
 /* Returns the last child whose first item is not above key and name; else child 0. */
-static unsigned
-choose_child(const struct tree_node *n, uint64_t key, struct span name)
+static inline unsigned
+choose_child(const struct tree_node *n, uint64_t key, struct span name, bool is_uncached)
 {
 	unsigned from = 1, to = n->count;
-	while (from < to) {
+	for (unsigned step = 0, prefetched = 0; from < to; step++) {
 		unsigned middle = (from + to) / 2;
+		if (is_uncached && children(n)[middle].key == key && step >= prefetched) {
+			prefetch_first_names(children(n), from, to, key);
+			prefetched = step + 3;
+		}
 		if (is_above(&children(n)[middle], key, name))
 			to = middle;
 		else
 			from = middle + 1;
 	}
 	return from - 1;
-}
-
-/* Estimates the index of a hash among count that are evenly spread from low to high. */
-static unsigned
-interpolate(uint32_t hash, uint32_t low, uint32_t high, unsigned count)
-{
-	float share = (float)(hash - low) / ((float)(high - low) + 1);
-	unsigned index = (unsigned)(share * (float)count);
-	return index < count ? index : count - 1;
 }
 
 /* As choose_child(), by a walk from this index. */
@@ -258,14 +277,15 @@ tree_has_one_key(const struct tree *t, uint64_t *key)
 	return leaf_key(n, n->count - 1u) == *key;
 }
 
-/* A binary search in a leaf of a large tree would wait for one cache line after the other. Among
- * equal keys it also reads the texts. */
+/* A binary search in a leaf of a large tree would wait for one cache line after the other. The texts
+ * are read among equal keys, and moved or searched if they are not scattered. */
 static void
 prefetch_leaf(const struct tree *t, const struct child *child, uint64_t key)
 {
 	size_t places = sizeof(struct tree_node) + child->items * leaf_place_size(t->shape);
-	prefetch_to_read(child->node,
-			 (const uint8_t *)child->node + (child->key == key ? LEAF_MAX : places));
+	bool whole = child->key == key || !t->shape.scattered;
+	prefetch_to_read(child->node, (const uint8_t *)child->node +
+					      (whole ? leaf_usual_max(t->shape) : places));
 }
 
 bool
@@ -283,8 +303,9 @@ tree_find(const struct tree *t, uint64_t key, struct span name, struct tree_curs
 	} else {
 		for (; n->level > 0; n = children(n)[c->at[n->level].index].node) {
 			c->at[n->level].node = n;
-			c->at[n->level].index = choose_child(n, key, name);
-			if (n->level == 1 && t->count >= TREE_UNCACHED_MIN)
+			bool is_uncached = n->level == 1 && t->count >= TREE_UNCACHED_MIN;
+			c->at[n->level].index = choose_child(n, key, name, is_uncached);
+			if (is_uncached)
 				prefetch_leaf(t, &children(n)[c->at[1].index], key);
 		}
 		stand_at(c, n, leaf_search(n, key, name, &found));

@@ -37,6 +37,15 @@ inner_size(unsigned room)
 static_assert(sizeof(struct tree_node) + TREE_CHILDREN_MAX * sizeof(struct child) <= LEAF_MAX,
 	      "no node may be larger than LEAF_MAX");
 
+/* Estimates the index of a hash among count that are evenly spread from low to high. */
+static inline unsigned
+interpolate(uint32_t hash, uint32_t low, uint32_t high, unsigned count)
+{
+	float share = (float)(hash - low) / ((float)(high - low) + 1);
+	unsigned index = (unsigned)(share * (float)count);
+	return index < count ? index : count - 1;
+}
+
 static inline void
 stand_at(struct tree_cursor *c, struct tree_node *leaf, unsigned index)
 {

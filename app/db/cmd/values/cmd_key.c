@@ -44,8 +44,8 @@ put_value(struct server *server, const struct key *to, const struct entry *e, bo
 		return put_long_string(server, to, e, moves);
 	if (c == NULL)
 		return keyspace_put(server->keys, to, entry_value(e), expire_ms);
-	struct collection *copy = moves ? collection_ref(server->data, c)
-					: collection_copy(server->data, &server->rules, c);
+	struct collection *copy =
+		moves ? collection_ref(server->data, c) : collection_copy(server->data, c);
 	return copy != NULL ? keyspace_put_collection(server->keys, to, copy, expire_ms) : KEY_FULL;
 }
 

@@ -345,7 +345,7 @@ cmd_zrem(struct server *server, struct call *call, struct resp_writer *w)
 		if (!zset_find(&server->rules, m.c, call->argv[i],
 			       lookahead_hint(&ahead, &server->rules, m.c, i - 2), &place))
 			continue;
-		full = !zset_remove_found(members_allocator(&m), m.c, call->argv[i], &place);
+		full = !zset_remove_found(members_allocator(&m), m.c, &place);
 		removed += !full;
 	}
 	m.changed = (uint64_t)removed;

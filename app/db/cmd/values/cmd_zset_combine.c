@@ -168,9 +168,8 @@ number_or_zero(double score)
 static double
 score_in(const struct merge *m, const struct source *s, const struct item *item)
 {
-	return s->weight * (s->c->type == VALUE_SET || m->aggregate == AGGREGATE_COUNT
-				    ? 1
-				    : members_score(item));
+	return s->weight *
+	       (s->c->type == VALUE_SET || m->aggregate == AGGREGATE_COUNT ? 1 : item_score(item));
 }
 
 static double

@@ -277,10 +277,10 @@ remove_members(struct server *server, struct call *call, enum value_type type,
 
 void
 members_search_begin(struct member_search *s, const struct collection_rules *rules,
-		     const struct collection *c)
+		     struct collection *c)
 {
 	s->rules = rules;
-	s->walked = members_by_name(c);
+	s->walked = collection_order(c);
 	for (unsigned i = 0; i < SEARCHED_IN_STEP; i++)
 		s->at[i].levels = 0;
 }
@@ -300,9 +300,9 @@ members_search(struct member_search *s, uint32_t operand, struct collection *c,
 	bool found;
 	if (c == NULL)
 		return NULL;
-	const struct tree *t = members_by_name(c);
-	if (t != &c->items)
-		found = tree_find_linear(t, item->name, at);
+	const struct tree *t = &c->items;
+	if (c->type == VALUE_ZSET)
+		found = zset_seek(s->rules, c, item->name, at);
 	else if (!have_same_keys(t->shape, s->walked->shape))
 		found = collection_find(s->rules, c, item->name, at);
 	else if (operand < SEARCHED_IN_STEP && at->levels > 0 &&
@@ -311,17 +311,6 @@ members_search(struct member_search *s, uint32_t operand, struct collection *c,
 	else
 		found = tree_find(t, item->key, item->name, at);
 	return found ? at : NULL;
-}
-
-/* One tree keeps the score as key, the other as value. */
-double
-members_score(const struct item *item)
-{
-	double score;
-	if (item->value.at == NULL)
-		return item_score(item);
-	memcpy(&score, item->value.at, sizeof(score));
-	return score;
 }
 
 bool
@@ -353,6 +342,8 @@ struct member_scan {
 	struct collection *timed; /* the hash, if it has expired fields to skip */
 	uint64_t count;           /* that match */
 	struct resp_writer *w;    /* NULL: only count */
+	struct buffer kept;       /* of struct item */
+	bool is_full;
 };
 
 static void
@@ -381,7 +372,32 @@ scan_visit_zset(void *owner, const struct item *item)
 	if (s->w == NULL || s->count == before || s->options.names_only)
 		return;
 	char text[DOUBLE_TEXT_MAX]; /* a string in both protocols, as stock nodes have it */
-	resp_bulk(s->w, (struct span){(uint8_t *)text, double_format(members_score(item), text)});
+	resp_bulk(s->w, (struct span){(uint8_t *)text, double_format(item_score(item), text)});
+}
+
+static void
+scan_keep(void *owner, const struct item *item)
+{
+	struct member_scan *s = owner;
+	s->is_full |= !buffer_append(&s->kept, s->server->allocator,
+				     (struct span){(const uint8_t *)item, sizeof(*item)});
+}
+
+/* The items are visited twice, because the count precedes the names. A large sorted set has to
+ * search for each, so it does that once, and keeps them. Returns the next cursor. */
+static uint64_t
+scan_pass(struct member_scan *s, struct collection *c, uint64_t cursor)
+{
+	const struct collection_rules *rules = &s->server->rules;
+	uint64_t want = (uint64_t)s->options.count, next = 0;
+	if (c->type != VALUE_ZSET || c->index == nullptr)
+		return collection_scan(rules, c, cursor, want,
+				       c->type == VALUE_ZSET ? scan_visit_zset : scan_visit, s);
+	if (s->w == nullptr)
+		next = collection_scan(rules, c, cursor, want, scan_keep, s);
+	for (size_t at = 0; at < s->kept.len; at += sizeof(struct item))
+		scan_visit_zset(s, (const void *)(s->kept.at + at));
+	return next;
 }
 
 void
@@ -389,10 +405,8 @@ reply_members_scan(struct server *server, struct call *call, enum value_type typ
 		   struct resp_writer *w)
 {
 	struct member_scan s = {.server = server, .type = type};
-	void (*visit)(void *, const struct item *) =
-		type == VALUE_ZSET ? scan_visit_zset : scan_visit;
 	struct collection *c;
-	uint64_t cursor, next = 0;
+	uint64_t cursor;
 	char text[NUMBER_SIZE_MAX];
 	if (!take_cursor(call->argv[2], &cursor)) {
 		resp_error(w, "ERR invalid cursor");
@@ -404,15 +418,18 @@ reply_members_scan(struct server *server, struct call *call, enum value_type typ
 		return;
 	if (hash_has_times(c) && field_times_over(c, server->unix_ms) > 0)
 		s.timed = c;
-	/* The items are scanned twice, because the count precedes the names. */
-	if (c != NULL)
-		next = collection_scan(c, cursor, (uint64_t)s.options.count, visit, &s);
-	resp_array(w, 2);
-	resp_bulk(w, (struct span){(uint8_t *)text, number_format_unsigned(next, text)});
-	resp_array(w, type == VALUE_SET || s.options.names_only ? s.count : 2 * s.count);
-	s.w = w;
-	if (c != NULL)
-		collection_scan(c, cursor, (uint64_t)s.options.count, visit, &s);
+	uint64_t next = c != NULL ? scan_pass(&s, c, cursor) : 0;
+	if (s.is_full) {
+		reply_out_of_memory(w);
+	} else {
+		resp_array(w, 2);
+		resp_bulk(w, (struct span){(uint8_t *)text, number_format_unsigned(next, text)});
+		resp_array(w, type == VALUE_SET || s.options.names_only ? s.count : 2 * s.count);
+		s.w = w;
+		if (c != NULL)
+			scan_pass(&s, c, cursor);
+	}
+	buffer_free(&s.kept, server->allocator);
 }
 
 /* ---- words ---- */

@@ -120,7 +120,7 @@ bool members_store(struct server *server, const struct key *key, struct collecti
 
 #define SEARCHED_IN_STEP 8u /* operands */
 
-/* This looks for the members of one set or sorted set in others, while it is walked. Large ones are
+/* This looks for the members of one set or sorted set in others, while it is walked. Large sets are
  * all ordered by the same hash, and intsets by number, so each search begins where the last one
  * ended. */
 struct member_search {
@@ -129,22 +129,13 @@ struct member_search {
 	struct tree_cursor at[SEARCHED_IN_STEP + 1]; /* the last is for all further operands */
 };
 
-/* Returns the tree of a set or sorted set in which its members are found by name. */
-static inline const struct tree *
-members_by_name(const struct collection *c)
-{
-	return c->type == VALUE_ZSET && c->items.count == 0 ? &c->scores : &c->items;
-}
-
-/* The caller then walks s->walked, which is members_by_name() of c. */
+/* The caller then walks s->walked, which is collection_order() of c. */
 void members_search_begin(struct member_search *s, const struct collection_rules *rules,
-			  const struct collection *c);
+			  struct collection *c);
 /* Looks for an item of s->walked in c, which is the operand with this number, or NULL if that is
  * empty. Returns a cursor at the member, or NULL. */
 struct tree_cursor *members_search(struct member_search *s, uint32_t operand, struct collection *c,
 				   const struct item *item);
-/* Returns the score of an item of either of a zset's trees. */
-double members_score(const struct item *item);
 /*
  * Prepares the difference of first and many other sets or sorted sets, each NULL if it is empty.
  * If other is much smaller than first, its members are added to the set *absorbed, so that one

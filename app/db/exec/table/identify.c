@@ -325,7 +325,7 @@ prefetch_members(struct server *server, const struct call *calls, size_t count)
 			continue;
 		const struct entry *e = keyspace_find_hash(server->keys, key->slot, key->hash);
 		const struct collection *c = e != NULL ? entry_collection(e) : NULL;
-		if (c != NULL && c->items.count >= TREE_UNCACHED_MIN)
+		if (c != NULL && collection_count(c) >= TREE_UNCACHED_MIN)
 			lookahead_prefetch(&ahead, &server->rules, c, 0);
 	}
 }

@@ -113,8 +113,7 @@ START_TEST(detached_nodes_of_a_stream_are_copied_moved_and_edited)
 		tree_seek(&c->items, 0, &at);
 		detached += tree_item(&at).value_blob->room == BLOB_DETACHED;
 		ck_assert(collection_move_some(a, &c, &(uint64_t){0}, &(unsigned){ENTRIES}));
-		struct collection *copy = collection_copy(a, &rules, c),
-				  *ref = collection_ref(a, c);
+		struct collection *copy = collection_copy(a, c), *ref = collection_ref(a, c);
 		for (uint64_t n = 1; n <= ENTRIES; n += 2)
 			ck_assert(stream_delete(a, stream_of(n < ENTRIES / 2 ? c : copy),
 						(struct stream_id){n, 0}) == PUT_OLD);

@@ -193,6 +193,18 @@ compare_members(const struct tree *got, const struct tree *want)
 			ck_abort_msg("a member is missing");
 }
 
+/* The zones may differ, but each name leads to its member. */
+static void
+compare_indexes(struct collection *got, const struct collection *want)
+{
+	struct tree_cursor at, found;
+	bool same = (got->index == nullptr) == (want->index == nullptr);
+	for (tree_seek(&want->scores, 0, &at); !tree_at_end(&at) && same; tree_next(&at))
+		same = zset_seek(&rules, got, tree_item(&at).name, &found) &&
+		       tree_rank(&found) == tree_rank(&at);
+	ck_assert(same);
+}
+
 static void
 check_plan(const struct plan *p)
 {
@@ -207,9 +219,9 @@ check_plan(const struct plan *p)
 		if (p->type == VALUE_SET && want->items.shape.key_size == 0)
 			compare_members(&got->items, &want->items);
 		else
-			compare_trees(&got->items, &want->items);
+			compare_trees(collection_order(got), collection_order(want));
 		if (p->type == VALUE_ZSET)
-			compare_trees(&got->scores, &want->scores);
+			compare_indexes(got, want);
 		collection_destroy(&memory.table, got);
 	}
 	collection_destroy(&memory.table, want);

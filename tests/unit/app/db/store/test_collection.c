@@ -105,7 +105,7 @@ compare(struct collection *c, const struct fact *facts)
 	memset(f.seen, 0, sizeof(f.seen));
 	uint64_t cursor = 0;
 	do
-		cursor = collection_scan(c, cursor, 1 + prng_below(&f.prng, 30), see, NULL);
+		cursor = collection_scan(&rules, c, cursor, 1 + prng_below(&f.prng, 30), see, NULL);
 	while (cursor != 0);
 	for (uint32_t n = 0; n < NAMES; n++)
 		ck_assert_uint_eq(f.seen[n], facts[n].there);
@@ -147,7 +147,7 @@ remove_by_name(struct allocator *a, struct span name)
 	struct zset_place place;
 	if (!zset_find(&rules, f.c, name, nullptr, &place))
 		return PUT_NEW;
-	return zset_remove_found(a, f.c, name, &place) ? PUT_OLD : PUT_FULL;
+	return zset_remove_found(a, f.c, &place) ? PUT_OLD : PUT_FULL;
 }
 
 static void
@@ -352,7 +352,7 @@ START_TEST(a_large_collection_is_freed_in_steps)
 	limited_init(&f.memory);
 	for (unsigned round = 0; round < 2; round++) {
 		struct collection *c = collection_create(&f.memory.table, VALUE_ZSET);
-		for (uint32_t n = 0; n < 5000; n++) {
+		for (uint32_t n = 0; n < 10000; n++) {
 			char name[16];
 			int len = snprintf(name, sizeof(name), "%u", n);
 			zset_put(&f.memory.table, &rules, c,

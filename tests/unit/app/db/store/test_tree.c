@@ -412,7 +412,7 @@ run(struct shape shape)
 		tree_release(&f.memory.table, &f.held[i]);
 	}
 	compare(&f.tree, &f.model);
-	ck_assert_uint_eq(tree_memory(&f.memory.table, &f.tree, true, 0), f.memory.table.used);
+	ck_assert_uint_eq(tree_memory(&f.memory.table, &f.tree, 0), f.memory.table.used);
 	tree_release(&f.memory.table, &f.tree);
 	ck_assert_uint_eq(f.memory.table.used, 0);
 	ck_assert_uint_gt(f.refused, 50);

@@ -1,0 +1,469 @@
+/* app/db/store/zset_index.c - twins in one zone have equal entries, so it does not matter which of
+ * them an edit takes. */
+#include "app/db/store/zset_index.h"
+
+#include "app/db/store/collection_forms.h"
+#include "app/db/store/label_tree.h"
+#include "proto/base/assert.h"
+
+#define NO_NAME ((struct span){nullptr, 0})
+
+/* An item of zones has the fence's name. Its value is the fence's key, and then the count. */
+constexpr size_t COUNT_AT = sizeof(uint64_t);
+static_assert(ZONE_MAX <= UINT8_MAX, "a count is one byte");
+
+static const struct shape ids_by_fence = {.key_size = 8, .has_value = 1, .scattered = 1};
+
+/* ---- zones ---- */
+
+/* Returns the item of a zone, which must exist. */
+static struct item
+find_zone(const struct zset_index *x, uint32_t id, struct tree_cursor *at)
+{
+	tree_find(&x->zones, id, NO_NAME, at);
+	struct item zone = tree_item(at);
+	ASSERT(zone.key == id);
+	return zone;
+}
+
+/* Sets the cursor to a zone's first member, and returns how many it has. */
+static unsigned
+seek_members(const struct collection *c, uint32_t id, struct tree_cursor *at)
+{
+	struct item zone = find_zone(c->index, id, at);
+	tree_find(&c->scores, load_le64(zone.value.at), zone.name, at);
+	return zone.value.at[COUNT_AT];
+}
+
+/* Finds the zone to which an item of the scores belongs. Returns false if all begin behind it. */
+static bool
+zone_of(const struct zset_index *x, const struct item *item, uint32_t *id)
+{
+	struct tree_cursor at;
+	if (!tree_find(&x->fences, item->key, item->name, &at) && !tree_prev(&at))
+		return false;
+	*id = load_le32(tree_item(&at).value.at);
+	return true;
+}
+
+static bool
+own_zone(struct allocator *a, struct zset_index *x, uint32_t id, struct zone *zone)
+{
+	struct tree_cursor at;
+	find_zone(x, id, &at);
+	if (!tree_own(a, &x->zones, &at))
+		return false;
+	*zone = (struct zone){id, (uint8_t *)(uintptr_t)tree_item(&at).value.at + COUNT_AT};
+	return true;
+}
+
+/* Returns the shortest fence that parts two neighbours. Without one before it, that is first. */
+static struct item
+fence_between(const struct item *before, const struct item *first)
+{
+	struct item fence = {.key = first->key, .name = first->name};
+	if (before == nullptr)
+		return fence;
+	size_t len = 0;
+	while (before->key == first->key && len < before->name.len &&
+	       before->name.at[len] == first->name.at[len])
+		len++;
+	fence.name.len = before->key == first->key ? len + 1 : 0;
+	return fence;
+}
+
+/* IDs are evenly spread, as the tree of zones needs. hash is that of any member of the new zone. */
+static uint32_t
+unused_id(const struct zset_index *x, const struct item *fence, uint32_t hash)
+{
+	constexpr uint64_t GOLDEN = 0x9e3779b97f4a7c15;
+	struct tree_cursor at;
+	for (uint32_t id = hash ^ (uint32_t)(fence->key * GOLDEN >> 32);; id++) {
+		tree_find(&x->zones, id, NO_NAME, &at);
+		if (tree_at_end(&at) || tree_item(&at).key != id)
+			return id;
+	}
+}
+
+static bool
+add_zone(struct allocator *a, struct zset_index *x, uint32_t id, const struct item *fence,
+	 unsigned count)
+{
+	uint8_t value[COUNT_AT + 1];
+	struct tree_cursor by_fence, by_id;
+	struct item item = {.key = fence->key, .name = fence->name, .value = {value, sizeof(id)}};
+	store_le32(value, id);
+	bool there = tree_find(&x->fences, item.key, item.name, &by_fence);
+	ASSERT(!there);
+	if (!tree_insert(a, &x->fences, &by_fence, &item))
+		return false;
+	store_le64(value, fence->key);
+	value[COUNT_AT] = (uint8_t)count;
+	item.key = id;
+	item.value.len = sizeof(value);
+	tree_find(&x->zones, id, NO_NAME, &by_id);
+	if (tree_insert(a, &x->zones, &by_id, &item))
+		return true;
+	bool removed = tree_remove(a, &x->fences, &by_fence);
+	ASSERT(removed);
+	return false;
+}
+
+/* Counts a member less. If there is no memory to remove an empty zone, it waits for new members. */
+static void
+leave_zone(struct allocator *a, struct zset_index *x, struct zone *zone)
+{
+	struct tree_cursor by_fence, by_id;
+	if (--*zone->count > 0)
+		return;
+	zone->count = nullptr;
+	struct item item = find_zone(x, zone->id, &by_id);
+	bool there = tree_find(&x->fences, load_le64(item.value.at), item.name, &by_fence);
+	ASSERT(there);
+	bool is_whole = !tree_remove(a, &x->fences, &by_fence) || tree_remove(a, &x->zones, &by_id);
+	ASSERT(is_whole);
+}
+
+/* ---- entries ---- */
+
+/* Goes on from the first of some twins to one in this zone, which must exist. */
+static void
+pass_twins(struct tree_cursor *entry, uint32_t hash, uint32_t id)
+{
+	for (;; tree_next(entry)) {
+		ASSERT(label_has_hash(entry, hash));
+		if (label_at(entry) == id)
+			return;
+	}
+}
+
+/* Finds the entry of an item of the scores. */
+static void
+seek_entry(const struct zset_index *x, const struct item *item, uint32_t hash,
+	   struct tree_cursor *entry)
+{
+	uint32_t id;
+	label_seek(&x->entries, hash, entry);
+	tree_next(entry);
+	bool has_twin = label_has_hash(entry, hash);
+	tree_prev(entry);
+	if (has_twin && zone_of(x, item, &id))
+		pass_twins(entry, hash, id);
+}
+
+bool
+zset_index_find(const struct collection *c, struct span name, struct zset_place *place)
+{
+	struct tree_cursor *entry = &place->entry;
+	label_seek(&c->index->entries, place->key, entry);
+	for (; label_has_hash(entry, place->key); tree_next(entry)) {
+		uint64_t left = seek_members(c, label_at(entry), &place->at);
+		if (tree_find_within(&place->at, name, false, &left))
+			return true;
+	}
+	return false;
+}
+
+/* ---- one member ---- */
+
+/* Gives the second half of a full zone a new one. at is its first member. */
+static bool
+halve(struct allocator *a, const struct collection_rules *rules, struct collection *c,
+      struct zone zone, struct tree_cursor *at)
+{
+	constexpr unsigned HALF = ZONE_MAX / 2;
+	struct zset_index *x = c->index;
+	struct tree_cursor entry;
+	uint32_t hashes[HALF];
+	uint8_t *labels[HALF];
+	unsigned done = 0;
+	tree_seek(&c->scores, tree_rank(at) + HALF - 1, at);
+	struct item before = tree_item(at);
+	tree_next(at);
+	struct item first = tree_item(at), fence = fence_between(&before, &first);
+	for (unsigned i = 0; i < HALF; i++, tree_next(at)) {
+		hashes[i] = name_key(rules, tree_item(at).name);
+		label_prefetch(&x->entries, hashes[i], false);
+	}
+	uint32_t id = unused_id(x, &fence, hashes[0]);
+	for (; done < HALF; done++) {
+		label_seek(&x->entries, hashes[done], &entry);
+		pass_twins(&entry, hashes[done], zone.id);
+		if (!tree_own(a, &x->entries, &entry))
+			break;
+		labels[done] = label_bytes(&entry);
+		store_le32(labels[done], id);
+	}
+	bool is_halved = done == HALF && add_zone(a, x, id, &fence, HALF);
+	while (!is_halved && done > 0)
+		store_le32(labels[--done], zone.id);
+	bool is_owned = own_zone(a, x, zone.id, &zone);
+	ASSERT(is_owned);
+	*zone.count = is_halved ? ZONE_MAX - HALF : ZONE_MAX;
+	return is_halved;
+}
+
+static bool
+add_empty_zone(struct allocator *a, struct zset_index *x, struct item fence, uint32_t hash)
+{
+	return add_zone(a, x, unused_id(x, &fence, hash), &fence, 0);
+}
+
+/* An item behind all others begins a zone, so a set that grows at its end has full ones. */
+static bool
+divide(struct allocator *a, const struct collection_rules *rules, struct collection *c,
+       struct zone zone, const struct item *item, uint32_t hash)
+{
+	struct tree_cursor at;
+	tree_seek(&c->scores, c->scores.count - 1, &at);
+	struct item last = tree_item(&at);
+	if (last.key != item->key ? last.key < item->key : name_compare(last.name, item->name) < 0)
+		return add_empty_zone(a, c->index, fence_between(&last, item), hash);
+	seek_members(c, zone.id, &at);
+	return halve(a, rules, c, zone, &at);
+}
+
+bool
+zset_index_admit(struct allocator *a, const struct collection_rules *rules, struct collection *c,
+		 const struct item *item, struct zset_place *place, struct zone *to)
+{
+	for (uint32_t id;;) {
+		if (!zone_of(c->index, item, &id)) {
+			if (!add_empty_zone(a, c->index, (struct item){.key = 0}, place->key))
+				return false;
+			continue;
+		}
+		if (place->found && label_at(&place->entry) == id) {
+			*to = (struct zone){.id = id};
+			return true;
+		}
+		if (!own_zone(a, c->index, id, to))
+			return false;
+		if (*to->count < ZONE_MAX)
+			return true;
+		if (!divide(a, rules, c, *to, item, place->key))
+			return false;
+		zset_index_find(c, item->name, place);
+	}
+}
+
+bool
+zset_index_enter(struct allocator *a, struct zset_index *x, struct zset_place *place,
+		 struct zone to)
+{
+	if (!label_insert(a, &x->entries, &place->entry, place->key, to.id))
+		return false;
+	++*to.count;
+	return true;
+}
+
+bool
+zset_index_own(struct allocator *a, struct zset_index *x, struct zset_place *place, struct zone to,
+	       struct zone *from)
+{
+	*from = (struct zone){.id = label_at(&place->entry)};
+	return from->id == to.id ||
+	       (tree_own(a, &x->entries, &place->entry) && own_zone(a, x, from->id, from));
+}
+
+void
+zset_index_move(struct allocator *a, struct zset_index *x, const struct zset_place *place,
+		struct zone from, struct zone to)
+{
+	if (from.id == to.id)
+		return;
+	store_le32(label_bytes(&place->entry), to.id);
+	++*to.count;
+	leave_zone(a, x, &from);
+}
+
+/* *zone is that of the previous removal, which is often the same. */
+static bool
+remove_entry(struct allocator *a, struct zset_index *x, struct tree_cursor *entry,
+	     struct zone *zone)
+{
+	uint32_t id = label_at(entry);
+	if ((zone->count == nullptr || zone->id != id) && !own_zone(a, x, id, zone))
+		return false;
+	if (!tree_remove(a, &x->entries, entry))
+		return false;
+	leave_zone(a, x, zone);
+	return true;
+}
+
+bool
+zset_index_remove(struct allocator *a, struct zset_index *x, struct zset_place *place)
+{
+	return remove_entry(a, x, &place->entry, &(struct zone){});
+}
+
+/* ---- many members ---- */
+
+unsigned
+zset_index_remove_run(struct allocator *a, const struct collection_rules *rules,
+		      struct zset_index *x, const struct item *run, unsigned count)
+{
+	uint32_t hashes[TREE_GROUP_MAX];
+	struct tree_cursor entry;
+	struct zone zone = {};
+	for (unsigned i = 0; i < count; i++) {
+		hashes[i] = name_key(rules, run[i].name);
+		if (count > 1 && x->entries.count >= TREE_UNCACHED_MIN)
+			label_prefetch(&x->entries, hashes[i], true);
+	}
+	for (unsigned i = 0; i < count; i++) {
+		seek_entry(x, &run[i], hashes[i], &entry);
+		if (!remove_entry(a, x, &entry, &zone))
+			return i;
+	}
+	return count;
+}
+
+bool
+zset_index_follows(const struct zset_index *x, const struct item *item)
+{
+	return !zone_of(x, item, &(uint32_t){});
+}
+
+static bool
+create_empty(struct allocator *a, struct collection *c)
+{
+	c->index = a->alloc(a, sizeof(*c->index));
+	if (c->index != nullptr)
+		*c->index = (struct zset_index){.entries = tree_empty(labels_by_hash),
+						.zones = tree_empty(pairs_by_hash),
+						.fences = tree_empty(ids_by_fence)};
+	return c->index != nullptr;
+}
+
+/* Adds a zone for as many of the members that are left as it can have. */
+static bool
+add_full_zone(struct allocator *a, struct zset_index *x, struct item fence, uint32_t hash,
+	      uint64_t left, uint32_t *id)
+{
+	*id = unused_id(x, &fence, hash);
+	return add_zone(a, x, *id, &fence, left < ZONE_MAX ? (unsigned)left : ZONE_MAX);
+}
+
+bool
+zset_index_enter_staged(struct allocator *a, struct collection *c, struct staging *s)
+{
+	struct item before = {};
+	uint32_t id;
+	if (c->index == nullptr && !create_empty(a, c))
+		return false;
+	for (uint32_t i = 0; i < s->count;) {
+		struct item first = staging_item(s, &s->items[i]);
+		if (!add_full_zone(a, c->index, fence_between(i > 0 ? &before : nullptr, &first),
+				   s->items[i].hash, s->count - i, &id))
+			return false;
+		uint32_t end = s->count - i < ZONE_MAX ? s->count : i + ZONE_MAX;
+		before = staging_item(s, &s->items[end - 1]);
+		while (i < end)
+			s->items[i++].key = id;
+	}
+	return label_insert_staged(a, &c->index->entries, s);
+}
+
+static bool
+enter_all(struct allocator *a, const struct collection_rules *rules, struct collection *c)
+{
+	struct tree_cursor at, entry;
+	struct item before = {};
+	uint32_t id = 0;
+	tree_seek(&c->scores, 0, &at);
+	for (uint64_t i = 0; i < c->scores.count; i++, tree_next(&at)) {
+		struct item item = tree_item(&at);
+		uint32_t hash = name_key(rules, item.name);
+		if (i % ZONE_MAX == 0 &&
+		    !add_full_zone(a, c->index, fence_between(i > 0 ? &before : nullptr, &item),
+				   hash, c->scores.count - i, &id))
+			return false;
+		label_seek(&c->index->entries, hash, &entry);
+		if (!label_insert(a, &c->index->entries, &entry, hash, id))
+			return false;
+		before = item;
+	}
+	return true;
+}
+
+bool
+zset_index_create(struct allocator *a, const struct collection_rules *rules, struct collection *c)
+{
+	if (!create_empty(a, c))
+		return false;
+	if (enter_all(a, rules, c))
+		return true;
+	tree_release(a, &c->index->entries);
+	tree_release(a, &c->index->zones);
+	tree_release(a, &c->index->fences);
+	a->release(a, c->index, sizeof(*c->index));
+	c->index = nullptr;
+	return false;
+}
+
+/* ---- all members ---- */
+
+/* Finds the member of an entry. Its zone may have twins, so it counts the equal entries before. */
+static struct item
+member_of(const struct collection_rules *rules, const struct collection *c,
+	  const struct tree_cursor *entry, unsigned twins_before)
+{
+	const uint32_t hash = label_hash_at(entry), id = label_at(entry);
+	struct tree_cursor at;
+	struct item run[TREE_GROUP_MAX];
+	unsigned nth = 0;
+	if (twins_before > 0)
+		at = *entry;
+	while (twins_before-- > 0 && tree_prev(&at))
+		nth += label_at(&at) == id;
+	for (unsigned left = seek_members(c, id, &at);;) {
+		ASSERT(left > 0);
+		unsigned count = tree_run(&at, left, false, run);
+		for (unsigned i = 0; i < count; i++)
+			if (name_key(rules, run[i].name) == hash && nth-- == 0)
+				return run[i];
+		tree_pass_run(&at, count, false);
+		left -= count;
+	}
+}
+
+uint64_t
+zset_index_scan(const struct collection_rules *rules, const struct collection *c, uint64_t cursor,
+		uint64_t want, void (*visit)(void *owner, const struct item *item), void *owner)
+{
+	struct tree_cursor entry;
+	uint32_t last = 0;
+	unsigned twins = 0;
+	if (cursor > UINT32_MAX)
+		return 0;
+	label_seek(&c->index->entries, (uint32_t)cursor, &entry);
+	for (uint64_t done = 0; !tree_at_end(&entry); tree_next(&entry), done++) {
+		uint32_t hash = label_hash_at(&entry);
+		twins = done > 0 && hash == last ? twins + 1 : 0;
+		if (done >= want && hash != last)
+			return hash;
+		struct item item = member_of(rules, c, &entry, twins);
+		visit(owner, &item);
+		last = hash;
+	}
+	return 0;
+}
+
+void
+zset_index_check(const struct collection *c)
+{
+	const struct zset_index *x = c->index;
+	struct tree_cursor by_fence, at;
+	uint64_t members = 0;
+	ASSERT(x->entries.count == c->scores.count && x->zones.count == x->fences.count);
+	for (tree_seek(&x->fences, 0, &by_fence); !tree_at_end(&by_fence); tree_next(&by_fence)) {
+		struct item fence = tree_item(&by_fence);
+		struct item zone = find_zone(x, load_le32(fence.value.at), &at);
+		ASSERT(load_le64(zone.value.at) == fence.key && span_equal(zone.name, fence.name));
+		unsigned count = seek_members(c, (uint32_t)zone.key, &at);
+		ASSERT(count <= ZONE_MAX && tree_rank(&at) == members);
+		members += count;
+	}
+	ASSERT(members == c->scores.count);
+}
