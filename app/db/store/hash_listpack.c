@@ -6,6 +6,7 @@
 #include "app/db/store/staging.h"
 #include "app/db/store/tree_fill.h"
 #include "proto/base/assert.h"
+#include "proto/base/compiler.h"
 #include "proto/base/copy.h"
 #include "proto/base/prefetch.h"
 #include "proto/rdb/listpack.h"
@@ -41,6 +42,16 @@ hash_fits_listpack(const struct collection *c)
 	return true;
 }
 
+static NOINLINE uint8_t *
+put_items_with_numbers(uint8_t *to, const struct tree_node *leaf)
+{
+	for (struct leaf_walk w = {0}; leaf_walk(leaf, &w);) {
+		to += listpack_put_inline(to, w.item.name);
+		to += listpack_put_inline(to, w.item.value);
+	}
+	return to;
+}
+
 static inline uint8_t *
 put_items(uint8_t *to, const struct tree_node *leaf)
 {
@@ -65,7 +76,7 @@ hash_to_listpack(const struct collection *c, uint8_t at[HASH_LISTPACK_MAX])
 	ASSERT(c->items.count <= SMALL_MAX);
 	for (uint64_t rank = 0; rank < c->items.count; rank += leaf->count) {
 		leaf = leaf_at(&c->items, rank);
-		to = put_items(to, leaf);
+		to = leaf->had_numbers ? put_items_with_numbers(to, leaf) : put_items(to, leaf);
 	}
 	listpack_seal(at, (size_t)(to - at) + 1, 2 * (uint64_t)c->items.count);
 	return (size_t)(to - at) + 1;
@@ -80,6 +91,15 @@ put_text(uint8_t *end, struct span text, bool is_wide)
 		memcpy(end - WIDE_COPY, text.at + text.len - WIDE_COPY, WIDE_COPY);
 	else
 		copy_short(end - text.len, text.at, text.len);
+}
+
+/* Sets the header of a leaf whose places end at place, and whose texts begin at low. */
+static inline void
+set_ends(struct tree_node *leaf, const uint8_t *place, const uint8_t *low)
+{
+	leaf->count = (uint16_t)((place - leaf->bytes) / 2);
+	leaf->low = (uint16_t)(low - (uint8_t *)leaf);
+	leaf->live = (uint16_t)(LEAF_MAX - leaf->low);
 }
 
 /* Fills an empty leaf of LEAF_MAX bytes with the count items that the listpack announces. */
@@ -107,15 +127,19 @@ read_items(struct tree_node *leaf, const struct collection_rules *rules, struct 
 		    name.len + value.len + WIDE_COPY > (size_t)(low - places_end))
 			return false;
 		*hash++ = short_name_hash(rules, name);
+		if (text_may_be_number(name) || text_may_be_number(value)) {
+			set_ends(leaf, place, low);
+			leaf_push(leaf, &(struct item){.name = name, .value = value});
+			low = (uint8_t *)leaf + leaf->low;
+			continue;
+		}
 		place[0] = (uint8_t)name.len;
 		place[1] = (uint8_t)value.len;
 		put_text(low, value, is_wide);
 		put_text(low - value.len, name, is_wide);
 		low -= name.len + value.len;
 	}
-	leaf->count = (uint16_t)count;
-	leaf->low = (uint16_t)(low - (uint8_t *)leaf);
-	leaf->live = (uint16_t)(LEAF_MAX - leaf->low);
+	set_ends(leaf, place, low);
 	return at == end && hashes_differ(hashes, count);
 }
 

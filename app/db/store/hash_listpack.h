@@ -3,8 +3,8 @@
 #pragma once
 #include "app/db/store/collection.h"
 
-/* A string takes up to 3 bytes more in a listpack, whose header is shorter than a leaf's. */
-#define HASH_LISTPACK_MAX (LEAF_MAX + 2 * SMALL_MAX * 3)
+/* A text takes up to 4 bytes more in a listpack, whose header is shorter than a leaf's. */
+#define HASH_LISTPACK_MAX (LEAF_MAX + 2 * SMALL_MAX * 4)
 
 /* Returns whether hash_to_listpack() can take the collection. */
 bool hash_fits_listpack(const struct collection *c);

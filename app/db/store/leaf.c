@@ -10,12 +10,13 @@
 #include "proto/base/assert.h"
 #include "proto/base/bytes.h"
 #include "proto/base/compiler.h"
+#include "proto/base/copy.h"
 #include "proto/base/prefetch.h"
 
 #define BLOB_PREFETCH_MAX 512u /* bytes; the hardware prefetches the rest of a longer one */
 #define INLINE_COMPARED   16u  /* bytes of two names; most differ within them */
 
-static_assert(ITEM_INLINE_MAX < LEAF_LONG, "a length is one byte");
+static_assert(ITEM_INLINE_MAX < LEAF_NUMBER, "a length is one byte");
 static_assert(sizeof(struct tree_node) + 2 * (size_t)(2 + 1 + 2 + ITEM_LONG_MAX) <= LEAF_WIDE_MAX,
 	      "any two items must fit in a wide leaf");
 static_assert(sizeof(struct tree_node) +
@@ -57,27 +58,55 @@ name_compare(struct span a, struct span b)
 
 /* ---- sizes ---- */
 
-static size_t
-text_size(struct span text, const struct blob *blob)
+/* A text as a leaf stores it. */
+struct stored {
+	uint8_t length; /* the byte in its place */
+	size_t size;    /* among the texts */
+	uint64_t word;  /* a number, or the address of a blob */
+};
+
+static inline struct stored
+stored_as(struct shape shape, struct span text, const struct blob *blob)
 {
+	int64_t number;
 	if (blob != NULL)
-		return sizeof(blob);
-	return text.len + (text.len > ITEM_INLINE_MAX ? sizeof(uint16_t) : 0);
+		return (struct stored){LEAF_BLOB, sizeof(blob), (uintptr_t)blob};
+	if (text.len > ITEM_INLINE_MAX)
+		return (struct stored){LEAF_LONG, sizeof(uint16_t) + text.len, 0};
+	if (!text_may_be_number(text) || !shape_is_compact(shape) ||
+	    !number_parse(text.at, text.len, &number))
+		return (struct stored){(uint8_t)text.len, text.len, 0};
+	unsigned size = 8 - (unsigned)__builtin_clrsbll(number) / 8;
+	return (struct stored){(uint8_t)(LEAF_NUMBER - 1 + size), size, (uint64_t)number};
 }
 
-static inline size_t
-item_texts_size(struct shape shape, const struct item *item)
+struct stored_item {
+	struct stored name, value;
+};
+
+static ALWAYS_INLINE struct stored_item
+stored_item_as(struct shape shape, const struct item *item)
 {
+	struct stored_item s = {0};
 	if (shape.key_form == KEY_NUMBER)
-		return 0;
-	return text_size(item->name, item->name_blob) +
-	       (shape.has_value ? text_size(item->value, item->value_blob) : 0);
+		return s;
+	s.name = stored_as(shape, item->name, item->name_blob);
+	if (shape.has_value)
+		s.value = stored_as(shape, item->value, item->value_blob);
+	return s;
+}
+
+static inline bool
+is_number(uint8_t length)
+{
+	return length >= LEAF_NUMBER && length < LEAF_LONG;
 }
 
 size_t
 leaf_item_size(struct shape shape, const struct item *item)
 {
-	return leaf_place_size(shape) + item_texts_size(shape, item);
+	struct stored_item s = stored_item_as(shape, item);
+	return leaf_place_size(shape) + s.name.size + s.value.size;
 }
 
 size_t
@@ -164,20 +193,25 @@ leaf_key(const struct tree_node *leaf, unsigned index)
 	return key_read(place_at(leaf, index), leaf->shape);
 }
 
-/* Adds up text lengths, eight at a time, with one sum for even places and one for odd ones. There
- * must be no blobs. The total is less than LEAF_MAX. */
-static size_t
-lengths_sum(const uint8_t *at, size_t count)
+/* Adds up text lengths, eight at a time, with one sum for even places and one for odd ones. Unless
+ * they are coded, there must be no blobs or numbers. The total is less than LEAF_MAX. */
+static ALWAYS_INLINE size_t
+lengths_sum(const uint8_t *at, size_t count, bool coded)
 {
 	const uint64_t even = UINT64_C(0x00ff00ff00ff00ff), one_each = UINT64_C(0x0001000100010001);
 	uint64_t sums = 0;
 	size_t size = 0;
 	for (; count >= sizeof(sums); count -= sizeof(sums), at += sizeof(sums)) {
 		uint64_t word = load_le64(at);
+		if (coded) { /* leaf_text_size() of each byte: a code has its upper four bits set */
+			uint64_t codes = word & word >> 1;
+			codes = (codes & codes >> 2) >> 4 & UINT64_C(0x0101010101010101);
+			word = (word & ~(codes * 0xf8)) + codes;
+		}
 		sums += (word & even) + (word >> 8 & even);
 	}
 	while (count-- > 0)
-		size += at[count];
+		size += coded ? leaf_text_size(at[count]) : at[count];
 	return size + (sums * one_each >> 48);
 }
 
@@ -192,14 +226,16 @@ leaf_texts_size(const struct tree_node *leaf, unsigned from, unsigned to)
 			size += leaf_own_size(leaf, from);
 		return size;
 	}
-	if (lengths == leaf->place_size && !leaf->had_blobs)
-		return lengths_sum(at, (size_t)(to - from) * lengths);
-	if (lengths == 1 && !leaf->had_blobs) {
+	const bool coded = leaf->had_blobs || leaf->had_numbers;
+	if (lengths == leaf->place_size)
+		return coded ? lengths_sum(at, (size_t)(to - from) * lengths, true)
+			     : lengths_sum(at, (size_t)(to - from) * lengths, false);
+	if (lengths == 1 && !coded) {
 		for (; from < to; from++, at += leaf->place_size)
 			size += *at;
 		return size;
 	}
-	if (lengths == 2 && !leaf->had_blobs) {
+	if (lengths == 2 && !coded) {
 		for (; from < to; from++, at += leaf->place_size)
 			size += (size_t)at[0] + at[1];
 		return size;
@@ -236,13 +272,27 @@ texts_at(const struct tree_node *leaf, const uint8_t *lengths, size_t skip)
 	return begin + offset;
 }
 
+/* Reads eight bytes that end with the number, as key_read() does. */
+static struct span
+number_read(const uint8_t *at, uint8_t length, char digits[NUMBER_SIZE_MAX])
+{
+	size_t size = leaf_text_size(length);
+	int64_t number = (int64_t)load_le64(at + size - sizeof(number)) >> (64 - 8 * size);
+	return (struct span){(const uint8_t *)digits, number_format(number, digits)};
+}
+
 static inline const uint8_t *
-text_read(const uint8_t *at, uint8_t length, struct span *text, struct blob **blob)
+text_read(const uint8_t *at, uint8_t length, struct span *text, struct blob **blob,
+	  char digits[NUMBER_SIZE_MAX])
 {
 	*blob = NULL;
 	if (length <= ITEM_INLINE_MAX) {
 		*text = (struct span){at, length};
 		return at + length;
+	}
+	if (length < LEAF_LONG) {
+		*text = number_read(at, length, digits);
+		return at + leaf_text_size(length);
 	}
 	if (length == LEAF_LONG) {
 		*text = (struct span){at + sizeof(uint16_t), load_le16(at)};
@@ -253,24 +303,25 @@ text_read(const uint8_t *at, uint8_t length, struct span *text, struct blob **bl
 	return at + sizeof(*blob);
 }
 
-/* Returns the end of the text. */
-static inline uint8_t *
-text_write(uint8_t *at, uint8_t *length, struct span text, struct blob *blob)
+static inline void
+text_write(struct tree_node *leaf, uint8_t *at, uint8_t *length, struct span text,
+	   struct stored stored)
 {
-	if (blob != NULL) {
-		*length = LEAF_BLOB;
-		memcpy(at, &blob, sizeof(blob));
-		return at + sizeof(blob);
-	}
-	*length = (uint8_t)text.len;
-	if (text.len > ITEM_INLINE_MAX) {
-		*length = LEAF_LONG;
+	uint8_t number[sizeof(stored.word)];
+	*length = stored.length;
+	if (stored.length <= ITEM_INLINE_MAX) {
+		copy_short(at, text.at, text.len);
+	} else if (stored.length == LEAF_BLOB) {
+		leaf->had_blobs = true;
+		memcpy(at, &stored.word, sizeof(stored.word));
+	} else if (stored.length == LEAF_LONG) {
 		store_le16(at, (uint16_t)text.len);
-		at += sizeof(uint16_t);
+		memcpy(at + sizeof(uint16_t), text.at, text.len);
+	} else {
+		leaf->had_numbers = true;
+		store_le64(number, stored.word);
+		copy_short(at, number, stored.size < sizeof(number) ? stored.size : sizeof(number));
 	}
-	if (text.len > 0)
-		memcpy(at, text.at, text.len);
-	return at + text.len;
 }
 
 void
@@ -281,23 +332,23 @@ leaf_prefetch_texts(const struct tree_node *leaf, unsigned index, size_t skip)
 }
 
 static ALWAYS_INLINE struct item
-item_at(const struct tree_node *leaf, unsigned index, size_t skip)
+item_at(const struct tree_node *leaf, unsigned index, size_t skip, struct digits *digits)
 {
 	struct item item = {.key = key_read(place_at(leaf, index), leaf->shape)};
 	if (leaf->shape.key_form == KEY_NUMBER)
 		return item;
 	const uint8_t *lengths = leaf_lengths_at(leaf, index);
 	const uint8_t *at = texts_at(leaf, lengths, skip);
-	at = text_read(at, lengths[0], &item.name, &item.name_blob);
+	at = text_read(at, lengths[0], &item.name, &item.name_blob, digits->name);
 	if (leaf->shape.has_value)
-		text_read(at, lengths[1], &item.value, &item.value_blob);
+		text_read(at, lengths[1], &item.value, &item.value_blob, digits->value);
 	return item;
 }
 
 struct item
-leaf_item(const struct tree_node *leaf, unsigned index, size_t skip)
+leaf_item(const struct tree_node *leaf, unsigned index, size_t skip, struct digits *digits)
 {
-	return item_at(leaf, index, skip);
+	return item_at(leaf, index, skip, digits);
 }
 
 static inline void
@@ -311,10 +362,11 @@ prefetch_blob(const struct blob *blob, struct span text)
 
 void
 leaf_items(const struct tree_node *leaf, unsigned from, size_t skip, unsigned count, bool backwards,
-	   struct item *out)
+	   struct item_run *run)
 {
+	struct item *out = run->items;
 	for (unsigned i = 0;;) {
-		out[i] = item_at(leaf, from, skip);
+		out[i] = item_at(leaf, from, skip, &run->digits[i]);
 		if (++i == count)
 			break;
 		if (!leaf->shape.scattered)
@@ -367,24 +419,37 @@ leaf_prefetch_near(const struct tree_node *leaf, unsigned index, uint32_t key, b
 	return index;
 }
 
+static inline struct span
+short_text(const uint8_t *at, uint8_t length, bool coded, char digits[NUMBER_SIZE_MAX])
+{
+	return coded && is_number(length) ? number_read(at, length, digits)
+					  : (struct span){at, length};
+}
+
 unsigned
 leaf_texts(const struct tree_node *leaf, unsigned from, size_t skip, unsigned count,
-	   unsigned wanted, struct span *out)
+	   unsigned wanted, struct item_texts *texts)
 {
 	const struct shape shape = leaf->shape;
 	const uint8_t *lengths = leaf_lengths_at(leaf, from);
 	const uint8_t *at = (const uint8_t *)leaf + leaf->size - skip;
+	struct span *out = texts->at;
+	DASSERT(count <= LEAF_TEXTS_MAX);
 	if (shape.key_form == KEY_NUMBER)
 		return 0;
 	for (unsigned i = 0; i < count; i++, lengths += leaf->place_size) {
-		size_t name = lengths[0], value = shape.has_value ? lengths[1] : 0;
-		if (name > ITEM_INLINE_MAX || value > ITEM_INLINE_MAX)
+		uint8_t name = lengths[0], value = shape.has_value ? lengths[1] : 0;
+		bool coded =
+			__builtin_expect(name > ITEM_INLINE_MAX || value > ITEM_INLINE_MAX, false);
+		if (coded && (name >= LEAF_LONG || value >= LEAF_LONG))
 			return i;
-		at = shape.scattered ? texts_at(leaf, lengths, 0) : at - name - value;
+		size_t own = coded ? leaf_text_size(name) : name;
+		at = shape.scattered ? texts_at(leaf, lengths, 0)
+				     : at - own - (coded ? leaf_text_size(value) : value);
 		if (wanted & LEAF_NAMES)
-			*out++ = (struct span){at, name};
+			*out++ = short_text(at, name, coded, texts->digits[i].name);
 		if (wanted & LEAF_VALUES)
-			*out++ = (struct span){at + name, value};
+			*out++ = short_text(at + own, value, coded, texts->digits[i].value);
 	}
 	return count;
 }
@@ -413,13 +478,14 @@ compare_at(const struct tree_node *leaf, struct shape shape, unsigned index, uin
 	uint64_t here = key_read(place_at(leaf, index), shape);
 	struct span text;
 	struct blob *blob;
+	char digits[NUMBER_SIZE_MAX];
 	if (here != key || shape.key_form == KEY_NUMBER)
 		return (here > key) - (here < key);
 	const uint8_t *lengths = leaf_lengths_at(leaf, index);
 	if (name.len == 0 && *lengths != LEAF_BLOB)
 		return *lengths > 0;
 	text_read(texts_at(leaf, lengths, shape.scattered ? 0 : skip_from(leaf, known, index)),
-		  *lengths, &text, &blob);
+		  *lengths, &text, &blob, digits);
 	return name_compare(text, name);
 }
 
@@ -479,15 +545,25 @@ leaf_search_near(const struct tree_node *leaf, unsigned index, uint64_t key, str
 }
 
 /* The constants of one copy of pass_inline(). */
-enum pass_form { PASS_NAMES, PASS_NAMES_BACK, PASS_PAIRS };
+enum pass_form { PASS_NAMES = 0, PASS_BACK = 1, PASS_PAIRS = 2, PASS_NUMBERS = 4 };
 
 /* Searches texts that are in order and not blobs. Names often begin alike, so their last eight
  * bytes are compared first. The header guarantees that so many can be read. */
 static ALWAYS_INLINE unsigned
 pass_inline(const struct tree_node *leaf, unsigned from, size_t *skip, unsigned count,
-	    struct span name, enum pass_form form)
+	    struct span name, unsigned form)
 {
-	const bool has_value = form == PASS_PAIRS, backwards = form == PASS_NAMES_BACK;
+	const bool has_value = form & PASS_PAIRS, backwards = form & PASS_BACK;
+	const bool coded = form & PASS_NUMBERS;
+	uint8_t number[sizeof(uint64_t)];
+	size_t length = name.len;
+	if (coded) {
+		struct stored stored = stored_as(leaf->shape, name, NULL);
+		length = stored.length;
+		store_le64(number, stored.word);
+		if (is_number(stored.length))
+			name = (struct span){number, stored.size};
+	}
 	const uint8_t *lengths = leaf_lengths_at(leaf, from);
 	const uint8_t *end = (const uint8_t *)leaf + leaf->size, *at = end - *skip;
 	const ptrdiff_t step = backwards ? -leaf->place_size : leaf->place_size;
@@ -503,11 +579,14 @@ pass_inline(const struct tree_node *leaf, unsigned from, size_t *skip, unsigned 
 	if (backwards)
 		at -= leaf_own_size(leaf, from);
 	for (unsigned i = 0; i < count; i++, lengths += step) {
-		size_t size = lengths[0] + (has_value ? lengths[1] : 0u);
+		size_t own = coded ? leaf_text_size(lengths[0]) : lengths[0];
+		size_t size = own + (!has_value ? 0u
+				     : coded    ? leaf_text_size(lengths[1])
+						: lengths[1]);
 		at -= backwards ? 0 : size;
-		uint64_t last = load_le64(at + lengths[0] - sizeof(tail)) & mask;
+		uint64_t last = load_le64(at + own - sizeof(tail)) & mask;
 		/* One branch for both: with a profile, gcc leaves a second one inside the loop. */
-		uint64_t differences = (last ^ tail) | (lengths[0] ^ name.len);
+		uint64_t differences = (last ^ tail) | (lengths[0] ^ length);
 		if (__builtin_expect(differences == 0, false) &&
 		    bytes_equal(at, name.at, name.len)) {
 			*skip = (size_t)(end - at) - size;
@@ -522,17 +601,29 @@ static unsigned
 pass_any(const struct tree_node *leaf, unsigned from, size_t *skip, unsigned count,
 	 struct span name, bool backwards)
 {
+	struct digits digits;
+	const uint8_t length = stored_as(leaf->shape, name, NULL).length;
 	for (unsigned i = 0; i < count; i++) {
 		unsigned index = backwards ? from - i : from + i;
 		const uint8_t *lengths = leaf_lengths_at(leaf, index);
 		size_t size = leaf_lengths_size(leaf->shape, lengths);
 		*skip -= backwards && i > 0 ? size : 0;
-		if ((*lengths == name.len || *lengths > ITEM_INLINE_MAX) &&
-		    span_equal(leaf_item(leaf, index, *skip).name, name))
+		if ((*lengths == length || *lengths == LEAF_BLOB) &&
+		    span_equal(leaf_item(leaf, index, *skip, &digits).name, name))
 			return i;
 		*skip += backwards ? 0 : size;
 	}
 	return count;
+}
+
+static NOINLINE unsigned
+pass_numbers(const struct tree_node *leaf, unsigned from, size_t *skip, unsigned count,
+	     struct span name, bool backwards)
+{
+	if (leaf->shape.has_value)
+		return pass_inline(leaf, from, skip, count, name, PASS_NUMBERS | PASS_PAIRS);
+	return backwards ? pass_inline(leaf, from, skip, count, name, PASS_NUMBERS | PASS_BACK)
+			 : pass_inline(leaf, from, skip, count, name, PASS_NUMBERS);
 }
 
 bool
@@ -541,6 +632,8 @@ leaf_find_linear(const struct tree_node *leaf, struct span name, unsigned *index
 	*skip = 0;
 	if (leaf->had_blobs || leaf->shape.scattered)
 		*index = pass_any(leaf, 0, skip, leaf->count, name, false);
+	else if (leaf->had_numbers)
+		*index = pass_numbers(leaf, 0, skip, leaf->count, name, false);
 	else if (leaf->shape.has_value)
 		*index = pass_inline(leaf, 0, skip, leaf->count, name, PASS_PAIRS);
 	else
@@ -554,17 +647,20 @@ leaf_pass_others(const struct tree_node *leaf, unsigned from, size_t *skip, unsi
 {
 	if (leaf->had_blobs || leaf->shape.scattered || leaf->shape.has_value)
 		return pass_any(leaf, from, skip, count, name, backwards);
-	return backwards ? pass_inline(leaf, from, skip, count, name, PASS_NAMES_BACK)
+	if (leaf->had_numbers)
+		return pass_numbers(leaf, from, skip, count, name, backwards);
+	return backwards ? pass_inline(leaf, from, skip, count, name, PASS_BACK)
 			 : pass_inline(leaf, from, skip, count, name, PASS_NAMES);
 }
 
 /* ---- editing ---- */
 
-/* Writes an item into the gaps that were made for its place, and for so many bytes of texts. */
+/* Writes an item into the gaps that were made for its place, and for its texts. */
 static ALWAYS_INLINE void
-write_item(struct tree_node *leaf, unsigned index, uint8_t *at, size_t texts,
+write_item(struct tree_node *leaf, unsigned index, uint8_t *at, const struct stored_item *s,
 	   const struct item *item)
 {
+	const size_t texts = s->name.size + s->value.size;
 	const struct shape shape = leaf->shape;
 	const uint16_t low = (uint16_t)(leaf->low - texts);
 	uint8_t *place = place_at(leaf, index);
@@ -576,19 +672,19 @@ write_item(struct tree_node *leaf, unsigned index, uint8_t *at, size_t texts,
 	key_write(place, shape, item->key);
 	if (shape.key_form == KEY_NUMBER)
 		return;
-	leaf->had_blobs |= item->name_blob != NULL || item->value_blob != NULL;
 	if (shape.scattered)
 		memcpy(lengths - sizeof(low), &low, sizeof(low));
-	at = text_write(at, &lengths[0], item->name, item->name_blob);
+	text_write(leaf, at, &lengths[0], item->name, s->name);
 	if (shape.has_value)
-		text_write(at, &lengths[1], item->value, item->value_blob);
+		text_write(leaf, at + s->name.size, &lengths[1], item->value, s->value);
 }
 
 void
 leaf_insert(struct tree_node *leaf, unsigned index, size_t skip, const struct item *item)
 {
 	const struct shape shape = leaf->shape;
-	size_t place = leaf->place_size, texts = item_texts_size(shape, item);
+	const struct stored_item s = stored_item_as(shape, item);
+	size_t place = leaf->place_size, texts = s.name.size + s.value.size;
 	DASSERT(index <= leaf->count && leaf->level == 0);
 	DASSERT(shape.scattered || skip == leaf_skip(leaf, index));
 	ASSERT(leaf_free(leaf) >= place + texts);
@@ -599,16 +695,17 @@ leaf_insert(struct tree_node *leaf, unsigned index, size_t skip, const struct it
 		memmove(at, at + texts, behind);
 		at += behind;
 	}
-	write_item(leaf, index, at, texts, item);
+	write_item(leaf, index, at, &s, item);
 }
 
 bool
 leaf_push(struct tree_node *leaf, const struct item *item)
 {
-	size_t texts = item_texts_size(leaf->shape, item);
+	const struct stored_item s = stored_item_as(leaf->shape, item);
+	size_t texts = s.name.size + s.value.size;
 	if (leaf_free(leaf) < leaf->place_size + texts)
 		return false;
-	write_item(leaf, leaf->count, (uint8_t *)leaf + leaf->low - texts, texts, item);
+	write_item(leaf, leaf->count, (uint8_t *)leaf + leaf->low - texts, &s, item);
 	return true;
 }
 
@@ -698,16 +795,21 @@ leaf_append(struct tree_node *to, const struct tree_node *from, unsigned first, 
 	}
 	to->count = (uint16_t)(to->count + count);
 	to->had_blobs |= from->had_blobs;
+	to->had_numbers |= from->had_numbers;
 }
 
 bool
 leaf_overwrite(struct tree_node *leaf, unsigned index, size_t skip, struct span value)
 {
-	struct item item = leaf_item(leaf, index, skip);
-	if (item.value_blob != NULL || item.value.len != value.len)
+	uint8_t *lengths = (uint8_t *)(uintptr_t)leaf_lengths_at(leaf, index);
+	struct stored stored = stored_as(leaf->shape, value, NULL);
+	if (stored.length != lengths[1])
 		return false;
-	if (value.len > 0)
-		memmove((uint8_t *)(uintptr_t)item.value.at, value.at, value.len);
+	uint8_t *at = texts_at(leaf, lengths, skip) + leaf_text_size(lengths[0]);
+	if (is_number(stored.length))
+		text_write(leaf, at, &lengths[1], value, stored);
+	else if (value.len > 0)
+		memmove(at, value.at, value.len);
 	return true;
 }
 
@@ -716,8 +818,7 @@ leaf_replace_value_blob(struct tree_node *leaf, unsigned index, size_t skip, str
 {
 	const uint8_t *lengths = leaf_lengths_at(leaf, index);
 	ASSERT(leaf->shape.has_value && lengths[1] == LEAF_BLOB);
-	size_t name = lengths[0] == LEAF_BLOB ? sizeof(blob) : lengths[0];
-	memcpy(texts_at(leaf, lengths, skip) + name, &blob, sizeof(blob));
+	memcpy(texts_at(leaf, lengths, skip) + leaf_text_size(lengths[0]), &blob, sizeof(blob));
 }
 
 /* ---- all items ---- */
@@ -727,7 +828,7 @@ leaf_walk(const struct tree_node *leaf, struct leaf_walk *w)
 {
 	if (w->next == leaf->count)
 		return false;
-	w->item = leaf_item(leaf, w->next, w->skip);
+	w->item = leaf_item(leaf, w->next, w->skip, &w->digits);
 	w->skip += leaf_own_size(leaf, w->next++);
 	return true;
 }
@@ -804,10 +905,10 @@ replace_blobs(struct allocator *a, struct tree_node *leaf,
 	unsigned count = 0;
 	struct leaf_walk w = {0};
 	for (size_t skip = 0; leaf->had_blobs && leaf_walk(leaf, &w); skip = w.skip) {
-		uint8_t *at = texts_at(leaf, leaf_lengths_at(leaf, w.next - 1), skip);
-		size_t name = w.item.name_blob != NULL ? sizeof(void *) : w.item.name.len;
+		const uint8_t *lengths = leaf_lengths_at(leaf, w.next - 1);
+		uint8_t *at = texts_at(leaf, lengths, skip);
 		count += replace(a, w.item.name_blob, at);
-		count += replace(a, w.item.value_blob, at + name);
+		count += replace(a, w.item.value_blob, at + leaf_text_size(lengths[0]));
 	}
 	return count;
 }

@@ -14,6 +14,10 @@
  * collections, whose leaves are seldom in a cache, they are scattered instead: in the order in
  * which they were added, with an offset in each place.
  *
+ * If shape_is_compact(), each text of two or more characters that number_parse() accepts is stored
+ * as a *number*: an integer of 1 to 8 bytes, with LEAF_NUMBER + 0 to 7 in place of a length. Readers
+ * get its text in a struct digits of their own.
+ *
  * A leaf of a list is *wide* if it has a long element. Its texts are then scattered, and such an
  * element has LEAF_LONG in its place, and a length of two bytes before its text.
  *
@@ -29,15 +33,19 @@
 #include "app/db/store/allocator.h"
 #include "app/db/store/blob.h"
 #include "proto/base/bytes.h"
+#include "proto/base/number.h"
 #include "proto/base/span.h"
 
 #define LEAF_MAX        4096u
 #define LEAF_WIDE_MAX   8192u
+#define LEAF_RUN_MAX    16u  /* items that leaf_items() returns at once */
+#define LEAF_TEXTS_MAX  128u /* the same for leaf_texts() */
 #define LEAF_ITEMS_MIN  7u
-#define ITEM_INLINE_MAX 250u  /* longer names and values are stored in blobs */
+#define ITEM_INLINE_MAX 239u  /* longer names and values are stored in blobs */
 #define ITEM_LONG_MAX   4080u /* the same for the elements of a list */
-#define LEAF_LONG       254u  /* in place of a length: the text begins with it */
-#define LEAF_BLOB       255u  /* in place of a length: the text is a blob */
+#define LEAF_NUMBER     240u
+#define LEAF_LONG       254u /* in place of a length: the text begins with it */
+#define LEAF_BLOB       255u /* in place of a length: the text is a blob */
 
 enum key_form {
 	KEY_PLAIN,
@@ -100,6 +108,18 @@ struct item {
 	struct blob *name_blob, *value_blob;
 };
 
+/* Room for the texts of one item that are stored as numbers. */
+struct digits {
+	char name[NUMBER_SIZE_MAX], value[NUMBER_SIZE_MAX];
+};
+
+/* Returns whether a text is worth passing to number_parse() when it is stored. */
+static inline bool
+text_may_be_number(struct span text)
+{
+	return text.len - 2 <= NUMBER_SIZE_MAX - 2 && text.at[0] <= '9';
+}
+
 /* Returns whether an item that has got its blobs needs a wide leaf. */
 static inline bool
 item_is_long(const struct item *item)
@@ -117,8 +137,9 @@ struct tree_node {
 		uint16_t low; /* of a leaf: where texts begin, counted from the node's first byte */
 		uint16_t handed; /* of others: children that were handed over (references.h) */
 	};
-	uint16_t live;     /* of a leaf: bytes of texts, without holes */
-	uint8_t had_blobs; /* of a leaf; 0: no text was ever a blob */
+	uint16_t live;      /* of a leaf: bytes of texts, without holes */
+	bool had_blobs : 1; /* of a leaf; false: no text was ever a blob */
+	bool had_numbers : 1;
 	uint8_t place_size;
 	uint8_t bytes[];
 };
@@ -182,14 +203,21 @@ leaf_lengths_at(const struct tree_node *leaf, unsigned index)
 	return leaf->bytes + (index + (size_t)1) * leaf->place_size - leaf_lengths(leaf->shape);
 }
 
-/* Returns the bytes that texts with these lengths take in a leaf that is not wide. A blob takes a
- * pointer's. */
+/* Returns the bytes that a text with this length byte takes, unless that is LEAF_LONG. */
+static inline size_t
+leaf_text_size(uint8_t length)
+{
+	static_assert(LEAF_BLOB % 8 + 1 == sizeof(struct blob *) && LEAF_NUMBER % 8 == 0);
+	return length <= ITEM_INLINE_MAX ? length : length % 8u + 1;
+}
+
+/* Does the same for all texts of an item. */
 static inline size_t
 leaf_lengths_size(struct shape shape, const uint8_t *lengths)
 {
 	size_t size = 0;
 	for (unsigned i = 0; i < leaf_lengths(shape); i++)
-		size += lengths[i] == LEAF_BLOB ? sizeof(struct blob *) : lengths[i];
+		size += leaf_text_size(lengths[i]);
 	return size;
 }
 
@@ -210,9 +238,10 @@ size_t leaf_texts_size(const struct tree_node *leaf, unsigned from, unsigned to)
  * ignore it if texts are scattered. */
 size_t leaf_skip(const struct tree_node *leaf, unsigned index);
 uint64_t leaf_key(const struct tree_node *leaf, unsigned index);
-/* Returns the item, whose texts point into the leaf or its blobs. With KEY_NUMBER it has no
- * name. */
-struct item leaf_item(const struct tree_node *leaf, unsigned index, size_t skip);
+/* Returns the item, whose texts point into the leaf, its blobs or digits. With KEY_NUMBER it has
+ * no name. */
+struct item leaf_item(const struct tree_node *leaf, unsigned index, size_t skip,
+		      struct digits *digits);
 void leaf_prefetch_texts(const struct tree_node *leaf, unsigned index, size_t skip);
 /* Inserts before the item at index. There must be room: leaf_free() >= leaf_item_size(). Takes
  * ownership of the blobs. */
@@ -221,8 +250,8 @@ void leaf_insert(struct tree_node *leaf, unsigned index, size_t skip, const stru
 bool leaf_push(struct tree_node *leaf, const struct item *item);
 /* Removes count items from index on. The caller releases their blobs. */
 void leaf_remove(struct tree_node *leaf, unsigned index, size_t skip, unsigned count);
-/* Replaces a value by one of the same length. Returns false if the lengths differ, or if one of
- * them is a blob. */
+/* Replaces a value by one of the same length. Returns false if they are stored in different
+ * lengths or forms, or if one of them is a blob. */
 bool leaf_overwrite(struct tree_node *leaf, unsigned index, size_t skip, struct span value);
 
 /* Writes another blob's address over the old one. The caller releases the old blob. */
@@ -233,14 +262,24 @@ void leaf_replace_value_blob(struct tree_node *leaf, unsigned index, size_t skip
 
 enum leaf_wanted { LEAF_NAMES = 1, LEAF_VALUES = 2 };
 
+struct item_texts {
+	struct span at[2 * LEAF_TEXTS_MAX];
+	struct digits digits[LEAF_TEXTS_MAX];
+};
+
+struct item_run {
+	struct item items[LEAF_RUN_MAX];
+	struct digits digits[LEAF_RUN_MAX];
+};
+
 /* Writes the texts of up to count items to out, from item `from` on. wanted: flags of enum
  * leaf_wanted; with both, each name is followed by its value. Returns the number of items: it stops
  * before one with a blob, a long text or no texts. */
 unsigned leaf_texts(const struct tree_node *leaf, unsigned from, size_t skip, unsigned count,
-		    unsigned wanted, struct span *out);
+		    unsigned wanted, struct item_texts *out);
 /* Writes count items to out, from item `from` on or back, and prefetches their blobs. */
 void leaf_items(const struct tree_node *leaf, unsigned from, size_t skip, unsigned count,
-		bool backwards, struct item *out);
+		bool backwards, struct item_run *out);
 void leaf_keys(const struct tree_node *leaf, unsigned from, unsigned count, uint64_t *out);
 /* In a leaf that is ordered by hash, walks from index to the first item with at least this key, or
  * to the end. Prefetches its texts, with writes also what an edit there moves, and returns its
@@ -269,6 +308,7 @@ struct leaf_walk {
 	struct item item;
 	unsigned next;
 	size_t skip;
+	struct digits digits;
 };
 bool leaf_walk(const struct tree_node *leaf, struct leaf_walk *w);
 /* Adds a reference to each blob of the leaf's items. */

@@ -25,8 +25,8 @@
 
 #define TREE_LEVELS_MAX   12u
 #define TREE_CHILDREN_MAX 64u
-#define TREE_GROUP_MAX    16u    /* items or searches whose cache misses overlap */
-#define TREE_UNCACHED_MIN 16384u /* items of a tree whose leaves are seldom in a near cache */
+#define TREE_GROUP_MAX    LEAF_RUN_MAX /* items or searches whose cache misses overlap */
+#define TREE_UNCACHED_MIN 16384u       /* items of a tree whose leaves are seldom in a near cache */
 #define TREE_COUNT_MAX    ((UINT64_C(1) << 48) - 1)
 
 struct tree {
@@ -41,9 +41,9 @@ struct tree_cursor {
 	unsigned skip; /* leaf_skip() of the item */
 	struct {
 		struct tree_node *node;
-		unsigned index;       /* of the child, or of the item in the leaf */
-	} at[TREE_LEVELS_MAX];        /* at[0]: the leaf */
-	char number[NUMBER_SIZE_MAX]; /* buffer for a name that tree_item() makes from a number */
+		unsigned index; /* of the child, or of the item in the leaf */
+	} at[TREE_LEVELS_MAX];  /* at[0]: the leaf */
+	struct digits digits;   /* for the texts that tree_item() makes from numbers */
 };
 
 /* Where a key was in a tree that is ordered by hash. A search only begins at these indexes, so no
@@ -98,18 +98,31 @@ bool tree_find_linear(const struct tree *t, struct span name, struct tree_cursor
  * and go on in this direction. So many must exist. Subtracts those that it has passed from *left,
  * and returns false if it has passed all. The names must be texts. */
 bool tree_find_within(struct tree_cursor *c, struct span name, bool backwards, uint64_t *left);
-/* Returns the item, which must exist. Its texts are valid until the next edit, the name of a
- * KEY_NUMBER until the next call with this cursor. */
+/* Returns the item, which must exist. Its texts are valid until the next edit. Those made from
+ * numbers lie in the cursor, until the next call. */
 struct item tree_item(struct tree_cursor *c);
+/* Does the same with other room for the digits. The tree must not have KEY_NUMBER. */
+static inline struct item
+tree_item_in(const struct tree_cursor *c, struct digits *digits)
+{
+	return leaf_item(c->at[0].node, c->at[0].index, c->skip, digits);
+}
+
+/* Returns whether such a text is the tree's own, and so stays valid until the next edit. */
+static inline bool
+tree_text_lasts(const struct tree_cursor *c, struct span text)
+{
+	return (uintptr_t)text.at - (uintptr_t)&c->digits >= sizeof(c->digits);
+}
 /* As leaf_texts(), for at most max items; the cursor, which must not be at the end, moves behind
- * them. out has room for max spans, or twice as many with names and values. Returns 0 if the next
- * item has a blob, is long or is a number: use tree_item(). */
-unsigned tree_texts(struct tree_cursor *c, uint64_t max, bool names, bool values, struct span *out);
+ * them. max is at most LEAF_TEXTS_MAX. Returns 0 if the next
+ * item has a blob, is long or has KEY_NUMBER: use tree_item(). */
+unsigned tree_texts(struct tree_cursor *c, uint64_t max, bool names, bool values,
+		    struct item_texts *out);
 /* A *run* is the cursor's item and some that follow or precede it in the same leaf. This writes a
  * run of at most max > 0 items to out, in the direction's order, and returns their number. The
  * cursor stays. Items with KEY_NUMBER get no name. */
-unsigned tree_run(const struct tree_cursor *c, uint64_t max, bool backwards,
-		  struct item out[TREE_GROUP_MAX]);
+unsigned tree_run(const struct tree_cursor *c, uint64_t max, bool backwards, struct item_run *out);
 /* Moves the cursor past a run, as tree_next() or tree_prev() does past one item. */
 void tree_pass_run(struct tree_cursor *c, unsigned count, bool backwards);
 /* Writes the keys of a run of at most max items, and moves the cursor behind them. Returns their

@@ -10,6 +10,7 @@ check_leaf(const struct tree_node *n)
 	struct item before = {0};
 	struct leaf_walk w = {0};
 	const bool has_twins = n->shape.key_form == KEY_NUMBER && n->shape.has_value;
+	char digits[NUMBER_SIZE_MAX];
 	ASSERT(n->size <= leaf_max(n->shape) && n->low <= n->size);
 	ASSERT(sizeof(*n) + n->count * leaf_place_size(n->shape) <= n->low);
 	while (leaf_walk(n, &w)) {
@@ -19,6 +20,11 @@ check_leaf(const struct tree_node *n)
 		       (before.key == w.item.key &&
 			(has_twins || name_compare(before.name, w.item.name) < 0)));
 		before = w.item;
+		if (before.name.at == (const uint8_t *)w.digits.name)
+			before.name.at = memcpy(digits, before.name.at, before.name.len);
+		/* A search relies on each text having only one form. */
+		ASSERT(leaf_item_size(n->shape, &w.item) ==
+		       n->place_size + leaf_own_size(n, w.next - 1));
 	}
 	ASSERT(w.skip == n->live);
 	ASSERT(n->shape.scattered || n->low + n->live == n->size);

@@ -105,7 +105,7 @@ tree_fill(struct tree_filler *f, const struct item *item)
 	return push(f, item) || push_in_next_leaf(f, item);
 }
 
-/* Does the work of leaf_push() for as many short items as fit, and returns their number. */
+/* Does the work of leaf_push() for as many items of short texts as fit, and returns their number. */
 static ALWAYS_INLINE uint32_t
 push_texts(struct tree_node *leaf, const struct span *texts, uint32_t count, bool has_value)
 {
@@ -115,6 +115,7 @@ push_texts(struct tree_node *leaf, const struct span *texts, uint32_t count, boo
 	for (; done < count; done++, texts += 1 + has_value) {
 		size_t name = texts[0].len, value = has_value ? texts[1].len : 0;
 		if (name > ITEM_INLINE_MAX || value > ITEM_INLINE_MAX ||
+		    text_may_be_number(texts[0]) || (has_value && text_may_be_number(texts[1])) ||
 		    (size_t)(low - place) < 1 + has_value + name + value)
 			break;
 		low -= name + value;

@@ -74,19 +74,19 @@ tree_seek_all(const struct tree *t, const uint64_t *ranks, unsigned count, struc
 	}
 }
 
-static NOINLINE struct span
-first_name(const struct tree_node *n)
+static NOINLINE bool
+begins_above(const struct tree_node *n, struct span name)
 {
+	struct digits digits;
 	while (n->level > 0)
 		n = children(n)[0].node;
-	return leaf_item(n, 0, 0).name;
+	return name_compare(leaf_item(n, 0, 0, &digits).name, name) > 0;
 }
 
 static inline bool
 is_above(const struct child *child, uint64_t key, struct span name)
 {
-	return child->key > key ||
-	       (child->key == key && name_compare(first_name(child->node), name) > 0);
+	return child->key > key || (child->key == key && begins_above(child->node, name));
 }
 
 /* Prefetches the first names of those leaves that a binary search among these may read in its next
@@ -401,8 +401,8 @@ static struct item
 number_item(struct tree_cursor *c)
 {
 	struct item item = {.key = leaf_key(c->at[0].node, c->at[0].index)};
-	item.name = (struct span){(const uint8_t *)c->number,
-				  number_format(key_number(item.key), c->number)};
+	item.name = (struct span){(const uint8_t *)c->digits.name,
+				  number_format(key_number(item.key), c->digits.name)};
 	return item;
 }
 
@@ -412,7 +412,7 @@ tree_item(struct tree_cursor *c)
 	DASSERT(!tree_at_end(c));
 	if (c->at[0].node->shape.key_form == KEY_NUMBER)
 		return number_item(c);
-	return leaf_item(c->at[0].node, c->at[0].index, c->skip);
+	return leaf_item(c->at[0].node, c->at[0].index, c->skip, &c->digits);
 }
 
 /* Goes down from the chosen child of at[level] to its first or last item. */
@@ -447,7 +447,7 @@ tree_next(struct tree_cursor *c)
 }
 
 unsigned
-tree_texts(struct tree_cursor *c, uint64_t max, bool names, bool values, struct span *out)
+tree_texts(struct tree_cursor *c, uint64_t max, bool names, bool values, struct item_texts *out)
 {
 	DASSERT(!tree_at_end(c));
 	unsigned wanted = (names ? LEAF_NAMES : 0u) | (values ? LEAF_VALUES : 0u);
@@ -459,7 +459,7 @@ tree_texts(struct tree_cursor *c, uint64_t max, bool names, bool values, struct 
 }
 
 unsigned
-tree_run(const struct tree_cursor *c, uint64_t max, bool backwards, struct item out[TREE_GROUP_MAX])
+tree_run(const struct tree_cursor *c, uint64_t max, bool backwards, struct item_run *out)
 {
 	DASSERT(!tree_at_end(c) && max > 0);
 	unsigned n = run_length(c, max < TREE_GROUP_MAX ? max : TREE_GROUP_MAX, backwards);

@@ -178,9 +178,10 @@ halve(struct allocator *a, const struct collection_rules *rules, struct collecti
 	uint8_t *labels[HALF];
 	unsigned done = 0;
 	tree_seek(&c->scores, tree_rank(at) + HALF - 1, at);
-	struct item before = tree_item(at);
+	struct digits digits[2];
+	struct item before = tree_item_in(at, &digits[0]);
 	tree_next(at);
-	struct item first = tree_item(at), fence = fence_between(&before, &first);
+	struct item first = tree_item_in(at, &digits[1]), fence = fence_between(&before, &first);
 	for (unsigned i = 0; i < HALF; i++, tree_next(at)) {
 		hashes[i] = name_key(rules, tree_item(at).name);
 		label_prefetch(&x->entries, hashes[i], false);
@@ -370,10 +371,11 @@ enter_all(struct allocator *a, const struct collection_rules *rules, struct coll
 {
 	struct tree_cursor at, entry;
 	struct item before = {};
+	struct digits digits[2];
 	uint32_t id = 0;
 	tree_seek(&c->scores, 0, &at);
 	for (uint64_t i = 0; i < c->scores.count; i++, tree_next(&at)) {
-		struct item item = tree_item(&at);
+		struct item item = tree_item_in(&at, &digits[i % 2]);
 		uint32_t hash = name_key(rules, item.name);
 		if (i % ZONE_MAX == 0 &&
 		    !add_full_zone(a, c->index, fence_between(i > 0 ? &before : nullptr, &item),
@@ -407,11 +409,10 @@ zset_index_create(struct allocator *a, const struct collection_rules *rules, str
 /* Finds the member of an entry. Its zone may have twins, so it counts the equal entries before. */
 static struct item
 member_of(const struct collection_rules *rules, const struct collection *c,
-	  const struct tree_cursor *entry, unsigned twins_before)
+	  const struct tree_cursor *entry, unsigned twins_before, struct item_run *run)
 {
 	const uint32_t hash = label_hash_at(entry), id = label_at(entry);
 	struct tree_cursor at;
-	struct item run[TREE_GROUP_MAX];
 	unsigned nth = 0;
 	if (twins_before > 0)
 		at = *entry;
@@ -421,8 +422,8 @@ member_of(const struct collection_rules *rules, const struct collection *c,
 		ASSERT(left > 0);
 		unsigned count = tree_run(&at, left, false, run);
 		for (unsigned i = 0; i < count; i++)
-			if (name_key(rules, run[i].name) == hash && nth-- == 0)
-				return run[i];
+			if (name_key(rules, run->items[i].name) == hash && nth-- == 0)
+				return run->items[i];
 		tree_pass_run(&at, count, false);
 		left -= count;
 	}
@@ -433,6 +434,7 @@ zset_index_scan(const struct collection_rules *rules, const struct collection *c
 		uint64_t want, void (*visit)(void *owner, const struct item *item), void *owner)
 {
 	struct tree_cursor entry;
+	struct item_run run;
 	uint32_t last = 0;
 	unsigned twins = 0;
 	if (cursor > UINT32_MAX)
@@ -443,7 +445,7 @@ zset_index_scan(const struct collection_rules *rules, const struct collection *c
 		twins = done > 0 && hash == last ? twins + 1 : 0;
 		if (done >= want && hash != last)
 			return hash;
-		struct item item = member_of(rules, c, &entry, twins);
+		struct item item = member_of(rules, c, &entry, twins, &run);
 		visit(owner, &item);
 		last = hash;
 	}

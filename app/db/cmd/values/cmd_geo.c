@@ -7,6 +7,7 @@
 #include "app/db/cmd/values/members.h"
 #include "app/db/exec/table/command_list.h"
 #include "app/db/exec/text.h"
+#include "app/db/store/scratch.h"
 #include "proto/base/decimal.h"
 #include "proto/base/number.h"
 #include "proto/base/sort.h"
@@ -220,6 +221,7 @@ struct search {
 	int64_t count;      /* 0: all */
 	uint32_t stored_at; /* argument that names the destination; 0: none */
 	bool stores_distance;
+	struct scratch names; /* of those found */
 	struct found *found;
 	uint64_t used, room; /* sort() needs room for twice as many */
 };
@@ -479,14 +481,16 @@ keep_first(struct search *s)
 /* Adds a member if it is inside the shape. A search for the nearest members narrows the filter to
  * the farthest one that it still wants. Returns false without memory. */
 static bool
-consider(struct search *s, struct geo_filter *filter, const struct item *item)
+consider(struct search *s, struct geo_filter *filter, const struct tree_cursor *at,
+	 const struct item *item)
 {
 	struct found found = {.member = item->name, .score = item_score(item)};
 	found.point = geo_point_of(found.score);
 	if (geo_is_too_far(filter, found.point) ||
 	    !geo_is_inside(&s->shape, found.point, &found.distance))
 		return true;
-	if (!add_found(s, &found))
+	if (!scratch_keep(&s->names, s->server->allocator, at, &found.member) ||
+	    !add_found(s, &found))
 		return false;
 	if (s->count > 0 && !s->any && !s->descending && s->used / 2 > (uint64_t)s->count) {
 		keep_first(s);
@@ -511,7 +515,7 @@ collect_members(struct search *s)
 			struct item item = tree_item(&at);
 			if (item_score(&item) >= (double)ranges[i].end)
 				break;
-			if (!consider(s, &filter, &item))
+			if (!consider(s, &filter, &at, &item))
 				return false;
 			if (s->any && s->used == (uint64_t)s->count)
 				return true;
@@ -587,6 +591,7 @@ search(struct search *s, struct resp_writer *w)
 	}
 	if (s->found != NULL)
 		a->release(a, s->found, s->room * sizeof(*s->found));
+	scratch_free(&s->names, a);
 }
 
 /* Finds the source key, which is argv[from]. */

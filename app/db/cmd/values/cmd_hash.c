@@ -240,17 +240,22 @@ cmd_hdel(struct server *server, struct call *call, struct resp_writer *w)
 
 /* ---- numbers ---- */
 
+/* The text of a field's value, which may lie in the cursor. */
+struct old_value {
+	struct span text;
+	struct tree_cursor at;
+};
+
 /* Sets *old to the field's value, or "0". On error it replies and returns false. */
 static bool
-begin_number(struct server *server, struct call *call, struct members *m, struct span *old,
+begin_number(struct server *server, struct call *call, struct members *m, struct old_value *old,
 	     struct resp_writer *w)
 {
-	struct tree_cursor at;
-	*old = SPAN("0");
+	old->text = SPAN("0");
 	if (!hash_begin(server, call, pairs_of(call), m, w))
 		return false;
-	if (m->c != NULL && collection_find(members_rules(m), m->c, call->argv[2], &at))
-		*old = tree_item(&at).value;
+	if (m->c != NULL && collection_find(members_rules(m), m->c, call->argv[2], &old->at))
+		old->text = tree_item(&old->at).value;
 	return true;
 }
 
@@ -276,12 +281,12 @@ static void
 cmd_hincrby(struct server *server, struct call *call, struct resp_writer *w)
 {
 	struct members m;
-	struct span old;
+	struct old_value old;
 	int64_t by, value;
 	char text[NUMBER_SIZE_MAX];
 	if (!take_integer(call->argv[3], &by, w) || !begin_number(server, call, &m, &old, w))
 		return;
-	if (!number_parse(old.at, old.len, &value)) {
+	if (!number_parse(old.text.at, old.text.len, &value)) {
 		resp_error(w, "ERR hash value is not an integer");
 		return;
 	}
@@ -303,7 +308,7 @@ static void
 cmd_hincrbyfloat(struct server *server, struct call *call, struct resp_writer *w)
 {
 	struct members m;
-	struct span old;
+	struct old_value old;
 	long double by, value;
 	char text[FLOAT_TEXT_MAX];
 	if (!float_parse(call->argv[3], &by)) {
@@ -316,7 +321,7 @@ cmd_hincrbyfloat(struct server *server, struct call *call, struct resp_writer *w
 	}
 	if (!begin_number(server, call, &m, &old, w))
 		return;
-	if (!float_parse(old, &value)) {
+	if (!float_parse(old.text, &value)) {
 		resp_error(w, "ERR hash value is not a float");
 		return;
 	}

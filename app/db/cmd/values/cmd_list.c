@@ -302,16 +302,16 @@ pop_elements(struct members *m, enum list_end end, uint64_t want, struct resp_wr
 	bool backwards = end == LIST_TAIL_END;
 	uint64_t taken = 0;
 	while (taken < want) {
-		struct item run[TREE_GROUP_MAX];
+		struct item_run run;
 		struct tree_cursor at;
 		tree_seek(&m->c->items, backwards ? length(m->c) - 1 : 0, &at);
 		if (!tree_own(a, &m->c->items, &at)) {
 			w->failed = true; /* a reply that has begun cannot become an error */
 			break;
 		}
-		unsigned count = tree_run(&at, want - taken, backwards, run);
+		unsigned count = tree_run(&at, want - taken, backwards, &run);
 		for (unsigned i = 0; i < count; i++)
-			reply_item_text(m->server, run[i].name, run[i].name_blob, w);
+			reply_item_text(m->server, run.items[i].name, run.items[i].name_blob, w);
 		tree_remove_run(a, &m->c->items, &at, count, backwards);
 		taken += count;
 	}

@@ -17,6 +17,7 @@
 #include "app/db/exec/admit/access.h"
 #include "app/db/exec/table/command_list.h"
 #include "app/db/exec/text.h"
+#include "app/db/store/scratch.h"
 #include "proto/base/crc16.h"
 #include "proto/base/sort.h"
 
@@ -50,8 +51,10 @@ struct sorting {
 	uint64_t first, length; /* the window that LIMIT leaves */
 	uint8_t *key;           /* room for the longest name that a pattern can give */
 	size_t key_size;
-	bool feeds_result; /* a replica might refuse the call, or find other values */
-	char (*numbers)[NUMBER_SIZE_MAX]; /* texts of the elements, if they are kept as integers */
+	bool feeds_result;        /* a replica might refuse the call, or find other values */
+	bool full;                /* there was no memory for a weight */
+	struct scratch texts;     /* of elements and weights */
+	struct tree_cursor field; /* of the last value that was read from a hash */
 };
 
 /* ---- words ---- */
@@ -205,13 +208,12 @@ name_key_of(const struct sorting *s, const struct pattern *p, struct span elemen
 	keyspace_key(s->server->keys, (struct span){room, (size_t)(end - room)}, key);
 }
 
-/* The result's at is NULL if there is no such string. */
+/* The result is valid until the next call. Its at is NULL if there is no such string. */
 static struct span
 read_string(struct sorting *s, const struct pattern *p, const struct key *key)
 {
 	static const struct span nothing = {NULL, 0};
 	struct server *server = s->server;
-	struct tree_cursor at;
 	const struct entry *e = use_key(server, key);
 	count_lookup(server, e, (struct span){key->at, key->len});
 	if (e == NULL || e->type != (p->field.at != NULL ? VALUE_HASH : VALUE_STRING))
@@ -219,8 +221,8 @@ read_string(struct sorting *s, const struct pattern *p, const struct key *key)
 	if (p->field.at == NULL)
 		return entry_value(e);
 	s->feeds_result |= entry_collection(e)->timed;
-	return field_find(&server->rules, entry_collection(e), p->field, server->unix_ms, &at)
-		       ? tree_item(&at).value
+	return field_find(&server->rules, entry_collection(e), p->field, server->unix_ms, &s->field)
+		       ? tree_item(&s->field).value
 		       : nothing;
 }
 
@@ -253,8 +255,12 @@ look_up_weights(struct sorting *s)
 			wanted[i] = &keys[i];
 		}
 		server_prefetch_keys(s->server, wanted, count);
-		for (size_t i = 0; i < count; i++)
+		for (size_t i = 0; i < count && !s->full; i++) {
 			group[i].weight = read_string(s, &p, &keys[i]);
+			s->full = p.field.at != NULL && group[i].weight.at != NULL &&
+				  !scratch_keep(&s->texts, s->server->allocator, &s->field,
+						&group[i].weight);
+		}
 	}
 }
 
@@ -293,20 +299,21 @@ settle_window(struct sorting *s, uint64_t size)
 		s->length = (uint64_t)o->count;
 }
 
-/* Without sorting only the LIMIT window is loaded, in the collection's order or in reverse. */
-static void
+/* Without sorting only the LIMIT window is loaded, in the collection's order or in reverse.
+ * Returns false if there is no memory. */
+static bool
 load(struct sorting *s, struct collection *c)
 {
 	struct tree_cursor at;
 	bool backwards = s->order.unsorted && s->order.descending;
 	uint64_t skip = s->order.unsorted ? s->first : 0;
 	if (s->count == 0)
-		return;
+		return true;
 	tree_seek(collection_order(c), backwards ? collection_count(c) - 1 - skip : skip, &at);
 	for (uint64_t i = 0; i < s->count; i++) {
 		struct span text = tree_item(&at).name;
-		if (s->numbers != NULL)
-			text.at = memcpy(s->numbers[i], text.at, text.len);
+		if (!scratch_keep(&s->texts, s->server->allocator, &at, &text))
+			return false;
 		s->elements[i] = (struct element){.text = text};
 		if (backwards)
 			tree_prev(&at);
@@ -315,9 +322,10 @@ load(struct sorting *s, struct collection *c)
 	}
 	if (s->order.unsorted)
 		s->first = 0;
+	return true;
 }
 
-/* Finds each element's weight. Returns false if one is not a number. */
+/* Finds each element's weight. Returns false if one is not a number, or s->full is set. */
 static bool
 weigh(struct sorting *s)
 {
@@ -325,6 +333,8 @@ weigh(struct sorting *s)
 	bool numbers = true;
 	if (o->by.at != NULL)
 		look_up_weights(s);
+	if (s->full)
+		return false;
 	for (uint64_t i = 0; i < s->count; i++) {
 		struct element *e = &s->elements[i];
 		if (o->by.at == NULL)
@@ -347,14 +357,8 @@ prepare(struct sorting *s, struct collection *c)
 	struct allocator *a = s->server->allocator;
 	size_t longest = 0;
 	s->elements = a->alloc(a, (2 * s->count + 1) * sizeof(*s->elements));
-	if (s->elements == NULL)
+	if (s->elements == NULL || !load(s, c))
 		return false;
-	if (s->count > 0 && collection_order(c)->shape.key_form == KEY_NUMBER) {
-		s->numbers = a->alloc(a, s->count * sizeof(*s->numbers));
-		if (s->numbers == NULL)
-			return false;
-	}
-	load(s, c);
 	for (uint64_t i = 0; i < s->count; i++)
 		longest = s->elements[i].text.len > longest ? s->elements[i].text.len : longest;
 	size_t pattern =
@@ -469,9 +473,11 @@ run_sort(struct server *server, struct call *call, bool stores, struct resp_writ
 	uint64_t size = c != NULL ? collection_count(c) : 0;
 	settle_window(&s, size);
 	s.count = s.order.unsorted ? s.length : size;
-	if (!prepare(&s, c)) {
+	s.full = !prepare(&s, c);
+	bool is_weighed = !s.full && (s.order.unsorted || weigh(&s));
+	if (s.full) {
 		reply_out_of_memory(w);
-	} else if (!s.order.unsorted && !weigh(&s)) {
+	} else if (!is_weighed) {
 		resp_error(w, "ERR One or more scores can't be converted into double");
 	} else {
 		if (!s.order.unsorted)
@@ -483,8 +489,7 @@ run_sort(struct server *server, struct call *call, bool stores, struct resp_writ
 		a->release(a, s.key, s.key_size);
 	if (s.elements != NULL)
 		a->release(a, s.elements, (2 * s.count + 1) * sizeof(*s.elements));
-	if (s.numbers != NULL)
-		a->release(a, s.numbers, s.count * sizeof(*s.numbers));
+	scratch_free(&s.texts, a);
 }
 
 static void

@@ -533,10 +533,10 @@ reply_range(struct server *server, const struct range *r, struct collection *c,
 		return;
 	}
 	for (uint64_t left = r->length;;) {
-		struct item run[TREE_GROUP_MAX];
-		unsigned count = tree_run(&at, left, r->reverse, run);
+		struct item_run run;
+		unsigned count = tree_run(&at, left, r->reverse, &run);
 		for (unsigned i = 0; i < count; i++)
-			reply_member(server, &run[i], r->with_scores, w);
+			reply_member(server, &run.items[i], r->with_scores, w);
 		if ((left -= count) == 0)
 			break;
 		tree_pass_run(&at, count, r->reverse);
@@ -702,20 +702,20 @@ remove_ranks(struct members *m, uint64_t from, bool highest, uint64_t want, bool
 	struct allocator *a = members_allocator(m);
 	uint64_t removed = 0;
 	for (unsigned count = 0, done = 0; removed < want && done == count; removed += done) {
-		struct item run[TREE_GROUP_MAX];
+		struct item_run run;
 		struct tree_cursor at;
 		tree_seek(&m->c->scores, highest ? size_of(m->c) - 1 : from, &at);
 		if (!tree_own(a, &m->c->scores, &at))
 			break;
-		count = tree_run(&at, want - removed, highest, run);
+		count = tree_run(&at, want - removed, highest, &run);
 		for (unsigned i = 0; w != NULL && i < count; i++) {
 			if (nested)
 				resp_array(w, 2);
-			reply_item_text(m->server, run[i].name, run[i].name_blob, w);
-			resp_double(w, item_score(&run[i]));
+			reply_item_text(m->server, run.items[i].name, run.items[i].name_blob, w);
+			resp_double(w, item_score(&run.items[i]));
 		}
 		done = zset_remove_run(a, members_rules(m), m->c, &at,
-				       (struct zset_run){run, count, highest});
+				       (struct zset_run){run.items, count, highest});
 	}
 	m->changed += removed;
 	return removed;

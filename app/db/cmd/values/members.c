@@ -213,13 +213,13 @@ static unsigned
 reply_run(struct server *server, struct tree_cursor *at, unsigned max, bool names, bool values,
 	  struct resp_writer *w)
 {
-	struct item run[TREE_GROUP_MAX];
-	unsigned count = tree_run(at, max, false, run);
-	for (unsigned i = 0; i < count; i++) {
+	struct item_run run;
+	unsigned count = tree_run(at, max, false, &run);
+	for (const struct item *item = run.items; item < run.items + count; item++) {
 		if (names)
-			reply_item_text(server, run[i].name, run[i].name_blob, w);
+			reply_item_text(server, item->name, item->name_blob, w);
 		if (values)
-			reply_item_text(server, run[i].value, run[i].value_blob, w);
+			reply_item_text(server, item->value, item->value_blob, w);
 	}
 	tree_pass_run(at, count, false);
 	return count;
@@ -229,12 +229,12 @@ void
 reply_items(struct server *server, struct tree_cursor *at, uint64_t count, bool names, bool values,
 	    struct resp_writer *w)
 {
-	struct span texts[2 * ITEMS_AT_ONCE];
+	struct item_texts texts;
 	while (count > 0) {
 		unsigned max = count < ITEMS_AT_ONCE ? (unsigned)count : ITEMS_AT_ONCE;
-		unsigned n = tree_texts(at, max, names, values, texts);
+		unsigned n = tree_texts(at, max, names, values, &texts);
 		if (n > 0)
-			resp_bulks(w, texts, names && values ? 2 * n : n);
+			resp_bulks(w, texts.at, names && values ? 2 * n : n);
 		else if (at->at[0].node->shape.key_form == KEY_NUMBER)
 			n = reply_numbers(at, max, w);
 		else

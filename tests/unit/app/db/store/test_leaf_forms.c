@@ -25,7 +25,7 @@ static struct {
 	struct prng prng;
 	struct tree tree, held;
 	struct model model, then;
-	uint32_t long_one_in;
+	uint32_t long_one_in, numeric_of_five;
 } f;
 
 static struct allocator *const a = &f.memory.table;
@@ -42,10 +42,34 @@ length_of(uint32_t id)
 	return kind < sizeof(edges) / sizeof(*edges) ? edges[kind] : 200 + id % 900;
 }
 
+/* Integers at the limits of each size, and texts that only look like them. */
+static size_t
+write_numeric(uint32_t id, char *at)
+{
+	static const char *const others[] = {"0",
+					     "-0",
+					     "007",
+					     "+12",
+					     "12 ",
+					     "1.5",
+					     "-",
+					     "--1",
+					     "1e3",
+					     "9223372036854775808",
+					     "-9223372036854775809",
+					     "18446744073709551616"};
+	uint64_t edge = (UINT64_C(1) << id % 64) + id / 64 % 3 - 1;
+	if (id / 192 % 4 == 3)
+		return (size_t)sprintf(at, "%s", others[id % (sizeof(others) / sizeof(*others))]);
+	return (size_t)sprintf(at, "%lld", (long long)(id / 192 % 2 ? -edge : edge));
+}
+
 static struct span
 text_of(uint32_t id, uint8_t at[TEXT_MAX])
 {
 	size_t len = length_of(id);
+	if (id % f.long_one_in != 0 && id % 5 < f.numeric_of_five)
+		return (struct span){at, write_numeric(id, (char *)at)};
 	memset(at, 'a' + (int)(id % 7), len);
 	for (size_t i = 0; i < len; i += 9)
 		at[i] = (uint8_t)(id * (i + 1));
@@ -77,15 +101,15 @@ compare(const struct tree *t, const struct model *m)
 {
 	const unsigned stride = 1u + t->shape.has_value;
 	struct tree_cursor c;
-	struct span texts[2 * 40];
-	struct item run[TREE_GROUP_MAX];
+	struct item_texts texts;
+	struct item_run run;
 	tree_check(t);
 	ck_assert_uint_eq(t->count, m->count);
 	tree_seek(t, 0, &c);
 	for (uint32_t rank = 0, n; rank < m->count; rank += n) {
-		n = tree_texts(&c, 40, true, t->shape.has_value, texts);
+		n = tree_texts(&c, 40, true, t->shape.has_value, &texts);
 		for (size_t i = 0; i < n; i++)
-			expect_item(texts[i * stride], texts[i * stride + stride - 1],
+			expect_item(texts.at[i * stride], texts.at[i * stride + stride - 1],
 				    m->ids[rank + i]);
 		if (n > 0)
 			continue;
@@ -95,9 +119,9 @@ compare(const struct tree *t, const struct model *m)
 	}
 	tree_seek(t, m->count - (m->count > 0), &c);
 	for (uint32_t left = m->count, n; left > 0; left -= n) {
-		n = tree_run(&c, left, true, run);
+		n = tree_run(&c, left, true, &run);
 		for (unsigned i = 0; i < n; i++)
-			expect_item(run[i].name, run[i].value, m->ids[left - 1 - i]);
+			expect_item(run.items[i].name, run.items[i].value, m->ids[left - 1 - i]);
 		tree_pass_run(&c, n, true);
 	}
 }
@@ -124,6 +148,8 @@ search(bool backwards)
 	tree_seek(&f.tree, backwards ? count - 1 : 0, &c);
 	ck_assert_int_eq(tree_find_within(&c, name, backwards, &left), passed < count);
 	ck_assert_uint_eq(left, count - passed);
+	ck_assert(passed == count || span_equal(tree_item(&c).name, name));
+	ck_assert_int_eq(tree_find_linear(&f.tree, name, &c), passed < count);
 	ck_assert(passed == count || span_equal(tree_item(&c).name, name));
 }
 
@@ -171,7 +197,8 @@ begin(struct shape shape, unsigned seed)
 	memset(&f, 0, sizeof(f));
 	limited_init(&f.memory);
 	prng_seed(&f.prng, seed);
-	f.long_one_in = (uint32_t[]){1, 3, 50, 1000}[seed % 4];
+	f.long_one_in = (uint32_t[]){1, 3, 50, IDS}[seed % 4];
+	f.numeric_of_five = (uint32_t[]){2, 5, 0}[seed / 4 % 3];
 	f.tree = f.held = tree_empty(shape);
 }
 

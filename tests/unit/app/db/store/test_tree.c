@@ -83,14 +83,14 @@ compare_texts(const struct tree *t, const struct model *m)
 {
 	const bool values = t->shape.has_value;
 	struct tree_cursor c;
-	struct span texts[2 * 5];
+	struct item_texts texts;
 	tree_seek(t, 0, &c);
 	for (uint32_t i = 0; i < m->count;) {
-		unsigned n = tree_texts(&c, 5, true, values, texts);
+		unsigned n = tree_texts(&c, 5, true, values, &texts);
 		ck_assert_uint_le(n, 5);
 		for (unsigned k = 0; k < n; k++, i++) {
-			ck_assert(text_is(texts[values ? 2 * k : k], m->at[i].name));
-			ck_assert(!values || text_is(texts[2 * k + 1], m->at[i].value));
+			ck_assert(text_is(texts.at[values ? 2 * k : k], m->at[i].name));
+			ck_assert(!values || text_is(texts.at[2 * k + 1], m->at[i].value));
 		}
 		if (n > 0)
 			continue;
@@ -150,13 +150,13 @@ compare_looks_within(const struct tree *t, const struct model *m)
 static void
 compare_runs(const struct tree *t, const struct model *m, bool backwards)
 {
-	struct item run[TREE_GROUP_MAX];
+	struct item_run run;
 	struct tree_cursor c;
 	tree_seek(t, backwards ? m->count - 1 : 0, &c);
 	for (uint32_t done = 0; done < m->count;) {
-		unsigned count = tree_run(&c, 1 + done % (2 * TREE_GROUP_MAX), backwards, run);
+		unsigned count = tree_run(&c, 1 + done % (2 * TREE_GROUP_MAX), backwards, &run);
 		for (unsigned i = 0; i < count; i++, done++)
-			if (!text_is(run[i].name,
+			if (!text_is(run.items[i].name,
 				     m->at[backwards ? m->count - 1 - done : done].name))
 				ck_abort_msg("item %u of the runs differs", done);
 		tree_pass_run(&c, count, backwards);
