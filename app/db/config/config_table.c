@@ -379,10 +379,8 @@ const struct directive config_table[] = {
 	DIRECTIVE("hll-sparse-max-bytes", MEMORY(0, "3000"), READ(hll_sparse_max_bytes)),
 	DIRECTIVE("list-max-listpack-size", ALIAS("list-max-ziplist-size"),
 		  NUMBER(INT_MIN, INT_MAX, "-2"), READ(list_max_listpack_size)),
-	DIRECTIVE("list-compress-depth", NUMBER(0, INT_MAX, "0"),
-		  WARN_UNLESS(
-			  "0",
-			  "list compression is not supported, so long lists may need more memory")),
+	DIRECTIVE("list-compress-depth", APPLY(APPLY_SERVER), NUMBER(0, INT_MAX, "0"),
+		  READ(list_compress_depth)),
 	DIRECTIVE("stream-node-max-bytes", APPLY(APPLY_SERVER), MEMORY(0, "4096"),
 		  READ(stream_node_max_bytes)),
 	DIRECTIVE("stream-node-max-entries", APPLY(APPLY_SERVER), NUMBER(0, INT64_MAX, "100"),

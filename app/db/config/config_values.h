@@ -123,6 +123,7 @@ struct config { /* directives that no code reads are only kept as texts, in entr
 	uint64_t hash_max_listpack_value, zset_max_listpack_value;
 	uint64_t set_max_listpack_entries, set_max_listpack_value; /* files and OBJECT ENCODING */
 	int64_t list_max_listpack_size;                            /* only OBJECT ENCODING */
+	uint32_t list_compress_depth;
 	bool rdb_set_listpacks;
 	enum version_check rdb_version_check;
 	uint64_t hll_sparse_max_bytes;

@@ -54,6 +54,7 @@ server_config_changed(struct server *server, unsigned steps)
 		.zset_entries_max = config->zset_max_listpack_entries,
 		.zset_value_max = length_limit(config->zset_max_listpack_value),
 		.intset_entries_max = config->set_max_intset_entries,
+		.list_compress_depth = config->list_compress_depth,
 		.stream_node_bytes = config->stream_node_max_bytes,
 		.stream_node_entries = config->stream_node_max_entries,
 		.idmp_duration_s = config->stream_idmp_duration,

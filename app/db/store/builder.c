@@ -392,6 +392,7 @@ add_elements(struct builder *b, const struct span *texts, uint32_t count)
 		if (b->filler == NULL)
 			return PUT_FULL;
 		tree_fill_begin(b->filler, b->allocator, &b->c->items, 0);
+		b->filler->depth = b->rules->list_compress_depth;
 	}
 	return tree_fill_texts(b->filler, texts, count) ? PUT_NEW : PUT_FULL;
 }

@@ -24,7 +24,7 @@
  */
 #pragma once
 #include "app/db/store/name_secret.h"
-#include "app/db/store/tree.h"
+#include "app/db/store/tree_compress.h"
 #include "proto/base/prng.h"
 
 enum value_type {
@@ -58,6 +58,7 @@ struct collection_rules {
 	uint32_t hash_entries_max, hash_value_max;
 	uint32_t zset_entries_max, zset_value_max;
 	uint32_t intset_entries_max;
+	uint32_t list_compress_depth;                    /* tree_compress.h */
 	uint64_t stream_node_bytes, stream_node_entries; /* 0: no limit */
 	uint32_t idmp_duration_s, idmp_max_ids;          /* of new streams */
 	struct name_secret secret;

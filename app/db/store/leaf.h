@@ -127,6 +127,12 @@ item_is_long(const struct item *item)
 	return item->name.len > ITEM_INLINE_MAX && item->name_blob == NULL;
 }
 
+enum leaf_form {
+	LEAF_PLAIN,
+	LEAF_COMPRESSED,   /* tree_compress.h */
+	LEAF_DECOMPRESSED, /* a reader's plain copy of such a leaf */
+};
+
 struct tree_node {
 	_Atomic uint32_t references;
 	uint16_t size;  /* of the node's memory */
@@ -140,11 +146,17 @@ struct tree_node {
 	uint16_t live;      /* of a leaf: bytes of texts, without holes */
 	bool had_blobs : 1; /* of a leaf; false: no text was ever a blob */
 	bool had_numbers : 1;
+	bool is_incompressible : 1; /* it has been tried */
+	uint8_t form : 2;           /* enum leaf_form */
 	uint8_t place_size;
 	uint8_t bytes[];
 };
 static_assert(sizeof(struct tree_node) == 16, "small collections are counted in bytes");
 static_assert(offsetof(struct tree_node, bytes) == 16, "children are aligned");
+
+struct leaf_buffer { /* room for any leaf */
+	alignas(struct tree_node) uint8_t bytes[LEAF_WIDE_MAX];
+};
 
 /* Returns how many length bytes a place has: one for each text of an item. */
 static inline unsigned

@@ -211,17 +211,42 @@ fit_leaf(struct allocator *a, struct tree *t, struct tree_cursor *c)
 		resize_leaf(a, t, c, shape, size);
 }
 
+static inline bool
+own_above(struct allocator *a, struct tree *t, struct tree_cursor *c)
+{
+	for (unsigned level = c->levels; level-- > 1;) {
+		const struct tree_node *n = c->at[level].node;
+		if (references_are_shared(&n->references) &&
+		    !resize_inner(a, t, c, level, children_room(n)))
+			return false;
+	}
+	return true;
+}
+
 bool
 tree_own(struct allocator *a, struct tree *t, struct tree_cursor *c)
 {
-	for (unsigned level = c->levels; level-- > 0;) {
-		struct tree_node *n = c->at[level].node;
-		if (!references_are_shared(&n->references))
-			continue;
-		if (level > 0 ? !resize_inner(a, t, c, level, children_room(n))
-			      : !resize_leaf(a, t, c, n->shape, n->size))
-			return false;
+	if (c->levels == 0)
+		return true;
+	const struct tree_node *n = c->at[0].node;
+	if (n->form == LEAF_COMPRESSED || n->form == LEAF_DECOMPRESSED)
+		return tree_decompress(a, t, c);
+	return own_above(a, t, c) &&
+	       (!references_are_shared(&n->references) || resize_leaf(a, t, c, n->shape, n->size));
+}
+
+bool
+tree_replace_leaf(struct allocator *a, struct tree *t, struct tree_cursor *c,
+		  struct tree_node *leaf)
+{
+	if (!own_above(a, t, c)) {
+		a->release(a, leaf, leaf->size);
+		return false;
 	}
+	/* The cursor may have a reader's copy. */
+	c->at[0].node = c->levels > 1 ? children(c->at[1].node)[c->at[1].index].node : t->root;
+	replace(a, t, c, 0, leaf);
+	stand_at(c, leaf, c->at[0].index);
 	return true;
 }
 
@@ -526,7 +551,8 @@ joined(struct allocator *a, const struct tree_node *left, const struct tree_node
 	}
 	struct shape shape = left->shape.scattered ? left->shape : right->shape;
 	size_t size = leaf_packed_size_as(left, shape) + leaf_packed_size_as(right, shape);
-	if (size > leaf_usual_max(shape) / 4 * 3)
+	if (size > leaf_usual_max(shape) / 4 * 3 || left->form != LEAF_PLAIN ||
+	    right->form != LEAF_PLAIN)
 		return NULL;
 	n = leaf_create(a, shape, size);
 	if (n == NULL)
@@ -805,13 +831,24 @@ tree_ref(const struct tree *t)
 	return *t;
 }
 
+static bool
+is_shared_at(const struct tree_cursor *c)
+{
+	for (unsigned level = c->levels; level-- > 0;)
+		if (references_are_shared(&c->at[level].node->references))
+			return true;
+	return false;
+}
+
 bool
 tree_unshare(struct allocator *a, struct tree *t)
 {
 	struct tree_cursor c;
 	for (uint64_t rank = 0; t->root != NULL && rank < t->count; rank += c.at[0].node->count) {
 		tree_seek(t, rank, &c);
-		if (!tree_own(a, t, &c) || !leaf_own_blobs(a, c.at[0].node))
+		if (c.at[0].node->form == LEAF_COMPRESSED
+			    ? is_shared_at(&c) && !tree_put_compressed(a, t, &c, c.at[0].node)
+			    : !tree_own(a, t, &c) || !leaf_own_blobs(a, c.at[0].node))
 			return false;
 	}
 	return true;

@@ -96,8 +96,9 @@ bool tree_at_end(const struct tree_cursor *c);
 bool tree_find_linear(const struct tree *t, struct span name, struct tree_cursor *c);
 /* Moves the cursor to the nearest item of this name, among the *left items that begin with its own
  * and go on in this direction. So many must exist. Subtracts those that it has passed from *left,
- * and returns false if it has passed all. The names must be texts. */
-bool tree_find_within(struct tree_cursor *c, struct span name, bool backwards, uint64_t *left);
+ * and returns false if it has passed all. The names must be texts. buffer is for tree_open(). */
+bool tree_find_within(struct tree_cursor *c, struct span name, bool backwards, uint64_t *left,
+		      struct leaf_buffer *buffer);
 /* Returns the item, which must exist. Its texts are valid until the next edit. Those made from
  * numbers lie in the cursor, until the next call. */
 struct item tree_item(struct tree_cursor *c);
@@ -112,7 +113,8 @@ tree_item_in(const struct tree_cursor *c, struct digits *digits)
 static inline bool
 tree_text_lasts(const struct tree_cursor *c, struct span text)
 {
-	return (uintptr_t)text.at - (uintptr_t)&c->digits >= sizeof(c->digits);
+	return c->at[0].node->form == LEAF_PLAIN &&
+	       (uintptr_t)text.at - (uintptr_t)&c->digits >= sizeof(c->digits);
 }
 /* As leaf_texts(), for at most max items; the cursor, which must not be at the end, moves behind
  * them. max is at most LEAF_TEXTS_MAX. Returns 0 if the next
@@ -143,11 +145,12 @@ bool tree_prev(struct tree_cursor *c);
  * must not lie in this tree's leaves. Returns false if there is no memory. */
 bool tree_insert(struct allocator *a, struct tree *t, struct tree_cursor *c,
 		 const struct item *item);
-/* Copies the nodes with other references that an edit at the cursor would change. After that
- * tree_remove() there cannot fail. Returns false if there is no memory. */
+/* Copies the nodes with other references that an edit at the cursor would change, and
+ * decompresses its leaf. After that tree_remove() there cannot fail. Returns false if there is no
+ * memory. */
 bool tree_own(struct allocator *a, struct tree *t, struct tree_cursor *c);
 /* Removes the item; the cursor is then at the next one. Returns false if there is no memory, which
- * can only happen if the tree has other references. */
+ * can only happen if the tree has other references or compressed leaves. */
 bool tree_remove(struct allocator *a, struct tree *t, struct tree_cursor *c);
 /* Does the same for a run (tree_run()). */
 bool tree_remove_run(struct allocator *a, struct tree *t, struct tree_cursor *c, unsigned count,

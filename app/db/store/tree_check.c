@@ -1,6 +1,7 @@
 /* app/db/store/tree_check.c - asserts the invariants of a tree and of its leaves. */
 #include <string.h>
 
+#include "app/db/store/tree_compress.h"
 #include "app/db/store/tree_inner.h"
 #include "proto/base/assert.h"
 
@@ -11,6 +12,10 @@ check_leaf(const struct tree_node *n)
 	struct leaf_walk w = {0};
 	const bool has_twins = n->shape.key_form == KEY_NUMBER && n->shape.has_value;
 	char digits[NUMBER_SIZE_MAX];
+	struct leaf_buffer buffer;
+	ASSERT(n->form != LEAF_DECOMPRESSED);
+	if (n->form == LEAF_COMPRESSED)
+		n = leaf_decompress(n, &buffer);
 	ASSERT(n->size <= leaf_max(n->shape) && n->low <= n->size);
 	ASSERT(sizeof(*n) + n->count * leaf_place_size(n->shape) <= n->low);
 	while (leaf_walk(n, &w)) {

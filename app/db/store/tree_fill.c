@@ -2,6 +2,7 @@
  * of the right size when it is full. */
 #include "app/db/store/tree_fill.h"
 
+#include "app/db/store/tree_compress.h"
 #include "app/db/store/tree_inner.h"
 #include "proto/base/assert.h"
 #include "proto/base/compiler.h"
@@ -32,6 +33,7 @@ tree_fill_begin(struct tree_filler *f, struct allocator *a, struct tree *t, uint
 	f->allocator = a;
 	f->tree = t;
 	f->rank = rank;
+	f->depth = 0;
 	begin_leaf(f);
 }
 
@@ -48,6 +50,7 @@ tree_fill_end(struct tree_filler *f)
 		if (tree_insert_leaf(a, f->tree, f->rank, leaf)) {
 			f->rank += full->count;
 			begin_leaf(f);
+			tree_compress(a, f->tree, f->depth, 0, 0);
 			return true;
 		}
 		a->release(a, leaf, leaf->size);

@@ -11,7 +11,8 @@
 struct tree_filler {
 	struct allocator *allocator;
 	struct tree *tree;
-	uint64_t rank; /* of the next leaf's first item */
+	uint64_t rank;  /* of the next leaf's first item */
+	uint32_t depth; /* the caller may set it for tree_compress() */
 	alignas(struct tree_node) uint8_t leaf[LEAF_WIDE_MAX];
 };
 

@@ -1,5 +1,6 @@
 /* app/db/store/tree_find.c - the searches and cursors of tree.h, which change nothing. */
 #include "app/db/store/order.h"
+#include "app/db/store/tree_compress.h"
 #include "app/db/store/tree_inner.h"
 #include "proto/base/assert.h"
 #include "proto/base/compiler.h"
@@ -354,9 +355,11 @@ run_length(const struct tree_cursor *c, uint64_t max, bool backwards)
 }
 
 bool
-tree_find_within(struct tree_cursor *c, struct span name, bool backwards, uint64_t *left)
+tree_find_within(struct tree_cursor *c, struct span name, bool backwards, uint64_t *left,
+		 struct leaf_buffer *buffer)
 {
 	while (*left > 0) {
+		tree_open(c, buffer);
 		unsigned count = run_length(c, *left, backwards);
 		size_t skip = c->skip;
 		unsigned passed = leaf_pass_others(c->at[0].node, c->at[0].index, &skip, count,
@@ -409,7 +412,7 @@ number_item(struct tree_cursor *c)
 struct item
 tree_item(struct tree_cursor *c)
 {
-	DASSERT(!tree_at_end(c));
+	DASSERT(!tree_at_end(c) && c->at[0].node->form != LEAF_COMPRESSED);
 	if (c->at[0].node->shape.key_form == KEY_NUMBER)
 		return number_item(c);
 	return leaf_item(c->at[0].node, c->at[0].index, c->skip, &c->digits);

@@ -69,6 +69,14 @@ leave_end(struct tree_cursor *c)
  * no memory; the item then holds no reference. */
 bool tree_ref_texts(struct allocator *a, struct shape shape, struct item *item);
 void tree_drop_texts(struct allocator *a, const struct item *item);
+/* Puts a leaf with the same items and no blobs in the place of the cursor's, and makes the path
+ * unshared. Without memory it frees that leaf, and returns false. */
+bool tree_replace_leaf(struct allocator *a, struct tree *t, struct tree_cursor *c,
+		       struct tree_node *leaf);
+/* These do so with a copy of a compressed leaf, and with the plain form of the cursor's. */
+bool tree_put_compressed(struct allocator *a, struct tree *t, struct tree_cursor *c,
+			 const struct tree_node *leaf);
+bool tree_decompress(struct allocator *a, struct tree *t, struct tree_cursor *c);
 /* Inserts a leaf that has items. rank must be the first of a leaf, or the end. Returns false if
  * there is no memory; the caller then still owns the leaf. */
 bool tree_insert_leaf(struct allocator *a, struct tree *t, uint64_t rank, struct tree_node *leaf);

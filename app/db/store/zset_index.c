@@ -158,7 +158,7 @@ zset_index_find(const struct collection *c, struct span name, struct zset_place 
 	label_seek(&c->index->entries, place->key, entry);
 	for (; label_has_hash(entry, place->key); tree_next(entry)) {
 		uint64_t left = seek_members(c, label_at(entry), &place->at);
-		if (tree_find_within(&place->at, name, false, &left))
+		if (tree_find_within(&place->at, name, false, &left, nullptr))
 			return true;
 	}
 	return false;

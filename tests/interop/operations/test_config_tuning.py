@@ -7,7 +7,7 @@ from lab import PORT, Connection, Refusal, wait_until
 from lab.localhost import POLLIS, Localhost
 
 HOME = ("127.0.0.1", PORT)
-SETTABLE = {"list-compress-depth": "1", "oom-score-adj": "yes", "cluster-manual-failover-timeout": "9000"}
+SETTABLE = {"oom-score-adj": "yes", "cluster-manual-failover-timeout": "9000"}
 FIXED = {"server_cpulist": "0", "bio_cpulist": "0", "bgsave_cpulist": "0", "supervised": "upstart"}
 MPTCP = {"mptcp": "yes", "repl-mptcp": "yes"}  # Valkey's depends on its build and on the kernel
 

@@ -82,7 +82,9 @@ add_to_sample(struct rdb_estimate *e, enum rdb_event event, const struct rdb_ite
 	}
 	e->sample.bytes += a->used - used;
 	e->sample.weight += weight;
-	if (e->sample.weight >= SAMPLE_WEIGHT_MAX && !e->value.has_name)
+	/* The plain ends of a compressed list must be a small part of its sample. */
+	uint64_t ends = e->value.value_type == VALUE_LIST ? e->value.rules->list_compress_depth : 0;
+	if (e->sample.weight >= SAMPLE_WEIGHT_MAX * (1 + SAMPLE_SHARE * ends) && !e->value.has_name)
 		end_sample(e);
 }
 

@@ -93,9 +93,10 @@ static void
 mix_members(uint8_t digest[SHA1_SIZE], struct collection *c)
 {
 	struct tree_cursor at;
+	struct leaf_buffer buffer;
 	char text[DOUBLE_TEXT_MAX];
 	for (tree_seek(collection_order(c), 0, &at); !tree_at_end(&at); tree_next(&at)) {
-		struct item item = tree_item(&at);
+		struct item item = tree_open_item(&at, &buffer);
 		if (c->type == VALUE_LIST)
 			mix(digest, item.name);
 		else if (c->type == VALUE_SET)

@@ -113,12 +113,13 @@ static bool
 list_fits_listpack(const struct tree *list, int64_t limit)
 {
 	struct tree_cursor at;
+	struct leaf_buffer buffer;
 	int64_t level = limit >= 0 ? 2 : limit < -5 ? 5 : -limit;
 	size_t size = LISTPACK_HEAD_SIZE + 1, size_max = (size_t)2048 << level;
 	if (limit >= 0 && list->count > 1 && list->count > (uint64_t)limit)
 		return false;
 	for (tree_seek(list, 0, &at); !tree_at_end(&at) && size <= size_max; tree_next(&at))
-		size += listpack_put(NULL, tree_item(&at).name);
+		size += listpack_put(NULL, tree_open_item(&at, &buffer).name);
 	return size <= size_max;
 }
 

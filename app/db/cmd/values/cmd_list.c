@@ -54,7 +54,8 @@ cmd_llen(struct server *server, struct call *call, struct resp_writer *w)
 static void
 reply_element(struct server *server, struct tree_cursor *at, struct resp_writer *w)
 {
-	struct item item = tree_item(at);
+	struct leaf_buffer buffer;
+	struct item item = tree_open_item(at, &buffer);
 	reply_item_text(server, item.name, item.name_blob, w);
 }
 
@@ -156,6 +157,7 @@ find_positions(struct collection *c, struct span element, const struct position_
 	       uint64_t kept[POSITIONS_KEPT], struct resp_writer *w)
 {
 	struct tree_cursor at;
+	struct leaf_buffer buffer;
 	uint64_t count = length(c), found = 0, skip = (uint64_t)(o->rank < 0 ? -o->rank : o->rank);
 	uint64_t scanned = o->max > 0 && (uint64_t)o->max < count ? (uint64_t)o->max : count;
 	bool backwards = o->rank < 0;
@@ -164,7 +166,7 @@ find_positions(struct collection *c, struct span element, const struct position_
 		return 0;
 	tree_seek(&c->items, backwards ? count - 1 : 0, &at);
 	for (uint64_t left = scanned;
-	     found < want && tree_find_within(&at, element, backwards, &left); left--) {
+	     found < want && tree_find_within(&at, element, backwards, &left, &buffer); left--) {
 		uint64_t position = backwards ? count - 1 - (scanned - left) : scanned - left;
 		tree_pass_run(&at, 1, backwards);
 		if (--skip > 0)
@@ -208,6 +210,8 @@ insert_at(struct members *m, uint64_t rank, struct span element)
 	tree_seek(&m->c->items, rank, &at);
 	bool inserted = tree_insert(members_allocator(m), &m->c->items, &at, &item);
 	m->changed += inserted;
+	m->pushed += inserted;
+	m->rank = rank;
 	return inserted;
 }
 
@@ -261,6 +265,7 @@ push(struct server *server, struct call *call, enum list_end end, bool make, str
 				    &(struct item){.name = call->argv[i]});
 		m.changed += !full;
 	}
+	m.pushed = m.changed;
 	int64_t now = (int64_t)length(m.c);
 	if (!members_end(&m, w))
 		return;
@@ -401,6 +406,7 @@ cmd_lset(struct server *server, struct call *call, struct resp_writer *w)
 	}
 	tree_seek(&m.c->items, rank, &at);
 	m.changed = tree_set_name(members_allocator(&m), &m.c->items, &at, call->argv[3]);
+	m.rank = rank;
 	members_end(&m, w);
 	if (m.changed > 0)
 		resp_simple(w, "OK");
@@ -413,6 +419,7 @@ cmd_linsert(struct server *server, struct call *call, struct resp_writer *w)
 {
 	struct members m;
 	struct tree_cursor at;
+	struct leaf_buffer buffer;
 	bool behind = span_is(call->argv[2], "after");
 	if (!behind && !span_is(call->argv[2], "before")) {
 		resp_error(w, ERROR_SYNTAX);
@@ -424,7 +431,8 @@ cmd_linsert(struct server *server, struct call *call, struct resp_writer *w)
 		resp_integer(w, 0);
 		return;
 	}
-	if (!tree_find_linear(&m.c->items, call->argv[3], &at)) {
+	tree_seek(&m.c->items, 0, &at);
+	if (!tree_find_within(&at, call->argv[3], false, &(uint64_t){length(m.c)}, &buffer)) {
 		resp_integer(w, -1);
 		return;
 	}
@@ -437,11 +445,30 @@ cmd_linsert(struct server *server, struct call *call, struct resp_writer *w)
 		reply_out_of_memory(w);
 }
 
+/* Removes the element that a search has found. Before it decompresses another leaf, it compresses
+ * the one of the last removal, so that a long list never grows much. */
+static bool
+remove_found(struct members *m, struct tree_cursor *at)
+{
+	struct allocator *a = members_allocator(m);
+	uint32_t depth = members_rules(m)->list_compress_depth;
+	uint64_t rank = depth > 0 ? tree_rank(at) : 0;
+	if (depth > 0 && m->changed > 0 && at->at[0].node->form == LEAF_DECOMPRESSED) {
+		tree_compress(a, &m->c->items, depth, m->rank, 0);
+		tree_seek(&m->c->items, rank, at);
+	}
+	m->rank = rank;
+	bool removed = tree_remove(a, &m->c->items, at);
+	m->changed += removed;
+	return removed;
+}
+
 static void
 cmd_lrem(struct server *server, struct call *call, struct resp_writer *w)
 {
 	struct members m;
-	int64_t count, removed = 0;
+	struct leaf_buffer buffer;
+	int64_t count;
 	if (!take_signed_count(call->argv[2], &count, w) ||
 	    !members_begin(server, call->argv[1], VALUE_LIST, &m, w))
 		return;
@@ -451,20 +478,18 @@ cmd_lrem(struct server *server, struct call *call, struct resp_writer *w)
 	struct tree_cursor at;
 	if (left > 0)
 		tree_seek(&m.c->items, backwards ? left - 1 : 0, &at);
-	for (; (uint64_t)removed < want && !full &&
-	       tree_find_within(&at, call->argv[3], backwards, &left);
+	for (; m.changed < want && !full &&
+	       tree_find_within(&at, call->argv[3], backwards, &left, &buffer);
 	     left--) {
-		full = !tree_remove(members_allocator(&m), &m.c->items, &at);
-		removed += !full;
+		full = !remove_found(&m, &at);
 		if (backwards && !full) /* a removal leaves the cursor at the next item */
 			tree_prev(&at);
 	}
-	m.changed = (uint64_t)removed;
 	members_end(&m, w);
 	if (full)
 		reply_out_of_memory(w);
 	else
-		resp_integer(w, removed);
+		resp_integer(w, (int64_t)m.changed);
 }
 
 /* Keeps stay elements from rank first on. The others are freed later, in steps. Without memory it
@@ -602,8 +627,11 @@ struct block {
 	enum list_end from_end, to_end;
 	uint64_t count;
 	bool exactly;
-	bool reversed;      /* the destination gets them in the opposite order */
-	struct tree source; /* a reference to the list as it was */
+	bool reversed;         /* the destination gets them in the opposite order */
+	struct tree source;    /* a reference to the list as it was */
+	struct tree_cursor at; /* in source, at the element that was read last */
+	uint64_t rank;
+	struct leaf_buffer *buffer;
 };
 
 static bool
@@ -632,12 +660,18 @@ take_block(const struct call *call, struct block *b, struct resp_writer *w)
 
 /* Returns the block's element with this index, in the order of the destination. */
 static struct span
-block_element(const struct block *b, uint64_t index)
+block_element(struct block *b, uint64_t index)
 {
-	struct tree_cursor at;
 	uint64_t first = b->from_end == LIST_HEAD_END ? 0 : (uint64_t)b->source.count - b->count;
-	tree_seek(&b->source, first + (b->reversed ? b->count - 1 - index : index), &at);
-	return tree_item(&at).name;
+	uint64_t rank = first + (b->reversed ? b->count - 1 - index : index);
+	if (b->at.levels > 0 && rank == b->rank + 1)
+		tree_next(&b->at);
+	else if (b->at.levels > 0 && rank + 1 == b->rank)
+		tree_prev(&b->at);
+	else
+		tree_seek(&b->source, rank, &b->at);
+	b->rank = rank;
+	return tree_open_item(&b->at, b->buffer).name;
 }
 
 static void
@@ -651,7 +685,7 @@ roll_back(struct members *m, const struct tree *before)
 /* Moves the block and ends both writes. Without memory it changes nothing, replies and returns
  * false. */
 static bool
-move_block(const struct block *b, struct members *from, struct members *to, struct resp_writer *w)
+move_block(struct block *b, struct members *from, struct members *to, struct resp_writer *w)
 {
 	struct server *server = from->server;
 	struct tree before = tree_ref(&to->c->items);
@@ -678,7 +712,7 @@ move_block(const struct block *b, struct members *from, struct members *to, stru
 
 /* Replicas get a pop and a push. If the pop empties the destination, its TTL is set again. */
 static void
-feed_block(const struct block *b, const struct members *from, const struct call *call)
+feed_block(struct block *b, const struct members *from, const struct call *call)
 {
 	struct server *server = from->server;
 	struct span key = call->argv[2];
@@ -705,6 +739,7 @@ cmd_lmovem(struct server *server, struct call *call, struct resp_writer *w)
 {
 	struct members from, to;
 	struct block b;
+	struct leaf_buffer buffer;
 	if (!take_block(call, &b, w) || !members_begin(server, call->argv[1], VALUE_LIST, &from, w))
 		return;
 	if (from.c == NULL || (b.exactly && length(from.c) < b.count)) {
@@ -715,6 +750,7 @@ cmd_lmovem(struct server *server, struct call *call, struct resp_writer *w)
 	    !members_make(&to, VALUE_LIST, w))
 		return;
 	b.count = b.count < length(from.c) ? b.count : length(from.c);
+	b.buffer = &buffer;
 	b.source = tree_ref(&from.c->items);
 	if (move_block(&b, &from, &to, w)) {
 		feed_block(&b, &from, call);

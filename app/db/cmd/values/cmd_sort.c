@@ -305,13 +305,14 @@ static bool
 load(struct sorting *s, struct collection *c)
 {
 	struct tree_cursor at;
+	struct leaf_buffer buffer;
 	bool backwards = s->order.unsorted && s->order.descending;
 	uint64_t skip = s->order.unsorted ? s->first : 0;
 	if (s->count == 0)
 		return true;
 	tree_seek(collection_order(c), backwards ? collection_count(c) - 1 - skip : skip, &at);
 	for (uint64_t i = 0; i < s->count; i++) {
-		struct span text = tree_item(&at).name;
+		struct span text = tree_open_item(&at, &buffer).name;
 		if (!scratch_keep(&s->texts, s->server->allocator, &at, &text))
 			return false;
 		s->elements[i] = (struct element){.text = text};
@@ -411,6 +412,7 @@ static void
 feed_list(struct server *server, struct span key, struct collection *list)
 {
 	struct tree_cursor at;
+	struct leaf_buffer buffer;
 	struct feed_mark mark = feed_begin(server);
 	feed_instead(server, (struct span[]){SPAN("DEL"), key}, 2);
 	if (list != NULL)
@@ -419,7 +421,7 @@ feed_list(struct server *server, struct span key, struct collection *list)
 		struct feed_words words =
 			feed_words_begin(server, (struct span[]){SPAN("RPUSH"), key}, 2);
 		for (unsigned n = 0; n < FED_AT_ONCE && !tree_at_end(&at); n++, tree_next(&at))
-			feed_words_add(server, &words, tree_item(&at).name);
+			feed_words_add(server, &words, tree_open_item(&at, &buffer).name);
 		feed_words_end(server, &words);
 	}
 	feed_end(server, mark);

@@ -35,7 +35,7 @@ bool
 members_begin(struct server *server, struct span name, enum value_type type, struct members *m,
 	      struct resp_writer *w)
 {
-	*m = (struct members){.server = server};
+	*m = (struct members){.server = server, .used = server->data->used};
 	keyspace_key(server->keys, name, &m->key);
 	m->entry = use_key(server, &m->key);
 	if (!check_type(m->entry, type, w))
@@ -93,6 +93,11 @@ members_end(struct members *m, struct resp_writer *w)
 	if (m->c == NULL)
 		return true;
 	bool empty = collection_is_void(m->c);
+	/* A list gains, loses or decompresses a leaf only by way of the allocator. */
+	if (members_rules(m)->list_compress_depth > 0 && m->c->type == VALUE_LIST &&
+	    members_allocator(m)->used != m->used)
+		tree_compress(members_allocator(m), &m->c->items,
+			      members_rules(m)->list_compress_depth, m->rank, m->pushed);
 	if (m->entry != NULL && m->c->type == VALUE_STREAM)
 		keyspace_note_stream(ks, m->entry);
 	if (m->entry != NULL && m->quiet) {
@@ -230,7 +235,9 @@ reply_items(struct server *server, struct tree_cursor *at, uint64_t count, bool 
 	    struct resp_writer *w)
 {
 	struct item_texts texts;
+	struct leaf_buffer buffer;
 	while (count > 0) {
+		tree_open(at, &buffer);
 		unsigned max = count < ITEMS_AT_ONCE ? (unsigned)count : ITEMS_AT_ONCE;
 		unsigned n = tree_texts(at, max, names, values, &texts);
 		if (n > 0)

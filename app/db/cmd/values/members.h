@@ -20,6 +20,9 @@ struct members {
 	uint64_t changed;     /* elements; the handler counts them */
 	bool touched;         /* trigger WATCH, although no element has changed */
 	bool quiet;           /* do not trigger WATCH: only a stream's groups have changed */
+	/* For tree_compress(): where the middle of a list was edited, and what its ends have got. */
+	uint64_t rank, pushed;
+	size_t used; /* of the allocator, at the beginning */
 };
 
 static inline struct allocator *
@@ -60,7 +63,7 @@ bool members_end(struct members *m, struct resp_writer *w);
 /* Replies with an item's name or value, by reference if it is long. */
 void reply_item_text(struct server *server, struct span text, struct blob *blob,
 		     struct resp_writer *w);
-/* Replies with the names, the values or both of count items, and moves the cursor past them. */
+/* Replies with the names, the values or both of count items, and leaves the cursor unset. */
 void reply_items(struct server *server, struct tree_cursor *at, uint64_t count, bool names,
 		 bool values, struct resp_writer *w);
 /* Handles HSCAN, SSCAN and ZSCAN. */

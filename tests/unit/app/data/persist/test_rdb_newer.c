@@ -95,7 +95,8 @@ write_and_restore(struct server_fixture *d, const char *key, enum rdb_version ve
 	struct server *server = d->group.servers[0];
 	const struct entry *e = find_key(server, (struct span){(const uint8_t *)key, strlen(key)});
 	struct blob *whole = rdb_value_dump(server->data, e, &server->rules, version);
-	struct rdb_value_out out = rdb_value_out(e, &server->rules, version);
+	struct rdb_value_out out;
+	rdb_value_out_begin(&out, e, &server->rules, version);
 	struct rdb_writer w;
 	uint8_t bytes[PAYLOAD_MAX];
 	size_t len = 0;

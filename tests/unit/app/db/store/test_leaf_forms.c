@@ -3,6 +3,7 @@
 #include <stdio.h>
 #include <string.h>
 
+#include "app/db/store/tree_compress.h"
 #include "app/db/store/tree_fill.h"
 #include "proto/base/prng.h"
 #include "tests/unit/app/db/store/limited.h"
@@ -25,7 +26,8 @@ static struct {
 	struct prng prng;
 	struct tree tree, held;
 	struct model model, then;
-	uint32_t long_one_in, numeric_of_five;
+	uint32_t long_one_in, numeric_of_five, depth;
+	struct leaf_buffer buffer;
 } f;
 
 static struct allocator *const a = &f.memory.table;
@@ -107,6 +109,7 @@ compare(const struct tree *t, const struct model *m)
 	ck_assert_uint_eq(t->count, m->count);
 	tree_seek(t, 0, &c);
 	for (uint32_t rank = 0, n; rank < m->count; rank += n) {
+		tree_open(&c, &f.buffer);
 		n = tree_texts(&c, 40, true, t->shape.has_value, &texts);
 		for (size_t i = 0; i < n; i++)
 			expect_item(texts.at[i * stride], texts.at[i * stride + stride - 1],
@@ -119,6 +122,7 @@ compare(const struct tree *t, const struct model *m)
 	}
 	tree_seek(t, m->count - (m->count > 0), &c);
 	for (uint32_t left = m->count, n; left > 0; left -= n) {
+		tree_open(&c, &f.buffer);
 		n = tree_run(&c, left, true, &run);
 		for (unsigned i = 0; i < n; i++)
 			expect_item(run.items[i].name, run.items[i].value, m->ids[left - 1 - i]);
@@ -146,9 +150,11 @@ search(bool backwards)
 		passed++;
 	uint64_t left = count;
 	tree_seek(&f.tree, backwards ? count - 1 : 0, &c);
-	ck_assert_int_eq(tree_find_within(&c, name, backwards, &left), passed < count);
+	ck_assert_int_eq(tree_find_within(&c, name, backwards, &left, &f.buffer), passed < count);
 	ck_assert_uint_eq(left, count - passed);
 	ck_assert(passed == count || span_equal(tree_item(&c).name, name));
+	if (f.depth > 0)
+		return;
 	ck_assert_int_eq(tree_find_linear(&f.tree, name, &c), passed < count);
 	ck_assert(passed == count || span_equal(tree_item(&c).name, name));
 }
@@ -162,6 +168,8 @@ edit(bool grows)
 	uint32_t rank = draw(3) == 0 ? draw(places) : draw(2) * (places - 1);
 	struct item item = item_of(id);
 	tree_seek(&f.tree, rank, &c);
+	if (rank < m->count && draw(2) == 0) /* as after a search */
+		tree_open(&c, &f.buffer);
 	if (grows && tree_insert(a, &f.tree, &c, &item)) {
 		memmove(&m->ids[rank + 1], &m->ids[rank], (m->count++ - rank) * sizeof(id));
 		m->ids[rank] = id;
@@ -171,9 +179,10 @@ edit(bool grows)
 		return;
 	}
 	if (rank < m->count) {
-		item = tree_item(&c);
+		item = tree_open_item(&c, &f.buffer);
 		expect_item(item.name, item.value, m->ids[rank]);
 	}
+	tree_compress(a, &f.tree, f.depth, rank, grows);
 }
 
 static void
@@ -181,6 +190,7 @@ fill(uint32_t count)
 {
 	struct tree_filler filler;
 	tree_fill_begin(&filler, a, &f.tree, 0);
+	filler.depth = f.depth;
 	for (f.model.count = 0; f.model.count < count; f.model.count++) {
 		struct item item = item_of(f.model.ids[f.model.count] = draw(IDS));
 		ck_assert(draw(2) == 0
@@ -203,9 +213,10 @@ begin(struct shape shape, unsigned seed)
 }
 
 static void
-run(struct shape shape, unsigned seed)
+run(struct shape shape, unsigned seed, uint32_t depth)
 {
 	begin(shape, seed);
+	f.depth = depth;
 	fill(seed % 3 * 400);
 	for (unsigned i = 0; i < STEPS; i++) {
 		bool grows = draw(8) < (i < STEPS / 2 ? 6u : 1u);
@@ -225,7 +236,7 @@ run(struct shape shape, unsigned seed)
 	ck_assert(tree_unshare(a, &f.tree));
 	tree_release(a, &f.held);
 	compare(&f.tree, &f.model);
-	ck_assert_uint_eq(tree_memory(a, &f.tree, true, 0), a->used);
+	ck_assert_uint_eq(tree_memory(a, &f.tree, 0), a->used);
 	tree_release(a, &f.tree);
 	ck_assert_uint_eq(a->used, 0);
 }
@@ -233,14 +244,61 @@ run(struct shape shape, unsigned seed)
 START_TEST(a_list_returns_the_texts_that_it_got)
 {
 	for (unsigned seed = 0; seed < SEEDS; seed++)
-		run((struct shape){0}, seed);
+		run((struct shape){0}, seed, 0);
+}
+END_TEST
+
+START_TEST(a_compressed_list_returns_the_texts_that_it_got)
+{
+	for (unsigned seed = 0; seed < SEEDS; seed++)
+		run((struct shape){0}, seed, 1 + seed % 3);
+}
+END_TEST
+
+static void
+expect_plain_ends(const struct tree *t, uint32_t depth)
+{
+	struct tree_cursor c;
+	unsigned leaves = 0, i = 0;
+	for (uint64_t rank = 0; rank < t->count; rank += c.at[0].node->count, leaves++)
+		tree_seek(t, rank, &c);
+	for (uint64_t rank = 0; rank < t->count; rank += c.at[0].node->count, i++) {
+		tree_seek(t, rank, &c);
+		ck_assert_int_eq(c.at[0].node->form,
+				 i < depth || i + depth >= leaves ? LEAF_PLAIN : LEAF_COMPRESSED);
+	}
+}
+
+START_TEST(only_the_outer_leaves_of_a_queue_and_of_its_copy_are_plain)
+{
+	static const uint8_t text[400];
+	struct tree_cursor c;
+	for (uint32_t depth = 1; depth <= 3; depth++) {
+		begin((struct shape){0}, depth);
+		for (unsigned i = 0; i < 1000; i++) {
+			bool pushes = i < 500;
+			tree_seek(&f.tree, pushes == (depth % 2 == 0) ? 0 : f.tree.count - !pushes,
+				  &c);
+			ck_assert(pushes ? tree_insert(a, &f.tree, &c,
+						       &(struct item){.name = {text, sizeof(text)}})
+					 : tree_remove(a, &f.tree, &c));
+			tree_compress(a, &f.tree, depth, 0, pushes);
+			expect_plain_ends(&f.tree, depth);
+			struct tree copy = tree_ref(&f.tree);
+			ck_assert(tree_unshare(a, &copy));
+			expect_plain_ends(&copy, depth);
+			ck_assert_uint_eq(a->used, 2 * tree_memory(a, &copy, 0));
+			tree_release(a, &copy);
+		}
+		ck_assert_uint_eq(a->used, 0);
+	}
 }
 END_TEST
 
 START_TEST(pairs_return_the_texts_that_they_got)
 {
 	for (unsigned seed = 0; seed < SEEDS; seed++)
-		run((struct shape){.has_value = 1}, seed);
+		run((struct shape){.has_value = 1}, seed, 0);
 }
 END_TEST
 
@@ -259,7 +317,7 @@ START_TEST(a_capped_list_of_long_elements_has_little_unused_room)
 			continue;
 		tree_seek(&f.tree, cap, &c);
 		ck_assert(tree_remove(a, &f.tree, &c));
-		ck_assert_uint_eq(tree_memory(a, &f.tree, false, 0), a->used); /* no blobs */
+		ck_assert(!c.at[0].node->had_blobs);
 		ck_assert_uint_le(a->used, cap * sizeof(text) * 9 / 8);
 	}
 	tree_release(a, &f.tree);
@@ -270,6 +328,8 @@ int
 main(void)
 {
 	return RUN_CASES("leaf_forms", a_list_returns_the_texts_that_it_got,
+			 a_compressed_list_returns_the_texts_that_it_got,
+			 only_the_outer_leaves_of_a_queue_and_of_its_copy_are_plain,
 			 pairs_return_the_texts_that_they_got,
 			 a_capped_list_of_long_elements_has_little_unused_room);
 }

@@ -137,7 +137,7 @@ compare_looks_within(const struct tree *t, const struct model *m)
 		       m->at[backwards ? from - passed : from + passed].name != name)
 			passed++;
 		tree_seek(t, from, &c);
-		ck_assert(tree_find_within(&c, text_of(name, at), backwards, &left) ==
+		ck_assert(tree_find_within(&c, text_of(name, at), backwards, &left, NULL) ==
 			  (passed < count));
 		ck_assert_uint_eq(left, count - passed);
 		if (left == 0)

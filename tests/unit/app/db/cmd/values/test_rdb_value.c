@@ -28,7 +28,8 @@ entry_of(const struct server_fixture *d, const char *name)
 static size_t
 write_whole(const struct entry *e, uint8_t *at)
 {
-	struct rdb_value_out out = rdb_value_out(e, rules, RDB_VERSION_VALKEY);
+	struct rdb_value_out out;
+	rdb_value_out_begin(&out, e, rules, RDB_VERSION_VALKEY);
 	struct rdb_writer w;
 	rdb_writer_init(&w, &(struct rdb_writer_options){0});
 	ck_assert(rdb_writer_window(&w, at, WHOLE_MAX));
@@ -39,7 +40,8 @@ write_whole(const struct entry *e, uint8_t *at)
 static size_t
 write_pieces(const struct entry *e, uint8_t *at, size_t window, uint64_t items)
 {
-	struct rdb_value_out out = rdb_value_out(e, rules, RDB_VERSION_VALKEY);
+	struct rdb_value_out out;
+	rdb_value_out_begin(&out, e, rules, RDB_VERSION_VALKEY);
 	struct rdb_writer w;
 	size_t len = 0;
 	bool done = false;
@@ -116,7 +118,8 @@ START_TEST(a_small_hash_becomes_the_listpack_of_a_stock_server)
 	struct rdb_writer w;
 	say(d, "HSET hash field value 1 -5000 007 9223372036854775807");
 	const struct entry *e = entry_of(d, "hash");
-	struct rdb_value_out out = rdb_value_out(e, NULL, RDB_VERSION_WRITTEN);
+	struct rdb_value_out out;
+	rdb_value_out_begin(&out, e, NULL, RDB_VERSION_WRITTEN);
 	rdb_value_prefer_listpack(&out);
 	rdb_writer_init(&w, &(struct rdb_writer_options){0});
 	ck_assert(rdb_writer_window(&w, got, rdb_value_size_max(e, SIZE_MAX)) &&
