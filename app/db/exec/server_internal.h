@@ -113,6 +113,7 @@ struct server {
 	struct server_identity identity;
 	struct server_group alone; /* the group of a server that was given none */
 	struct server_pubsub pubsub;
+	struct collection_view view; /* for the key that the running command reads */
 };
 
 /* Builds the hash table for command_lookup(). Returns false without memory. */

@@ -40,6 +40,9 @@ shape_equal(struct shape a, struct shape b)
 bool collection_reshape(struct allocator *a, const struct collection_rules *rules, struct tree *t,
 			struct shape shape);
 
+/* Frees all but the collection's own allocation. */
+void collection_release_parts(struct allocator *a, struct collection *c);
+
 static inline uint32_t
 name_key(const struct collection_rules *rules, struct span name)
 {

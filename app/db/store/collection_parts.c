@@ -246,6 +246,17 @@ release_some(struct allocator *a, struct collection *c, unsigned *steps)
 }
 
 void
+collection_release_parts(struct allocator *a, struct collection *c)
+{
+	struct parts p;
+	parts_of(c, &p);
+	for (unsigned i = 0; i < p.count; i++)
+		tree_release(a, p.trees[i]);
+	if (p.annex != NULL)
+		a->release(a, p.annex, p.annex_size);
+}
+
+void
 collection_destroy(struct allocator *a, struct collection *c)
 {
 	unsigned steps;

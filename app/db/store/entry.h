@@ -6,7 +6,8 @@
  *     | header 8 B | [expire 8 B] | [key length 4 B] | key | pointer to a collection |
  *     +------------+--------------+------------------+-----+-------------------------+
  *
- * A string of up to ENTRY_INLINE_MAX bytes is inline. The header has the length of a short key.
+ * A string of up to ENTRY_INLINE_MAX bytes is inline, and so is a small collection (embedded.h).
+ * The header has the length of a short key.
  *
  * A blob with more than one reference is immutable: replies refer to it without a copy.
  *
@@ -38,6 +39,7 @@ enum entry_flag {
 	ENTRY_HAS_EXPIRE = sizeof(uint64_t),
 	ENTRY_HAS_TIMED_FIELDS = 16,   /* some field of the hash may have an expire time */
 	ENTRY_IS_EXTENDED_STREAM = 32, /* stream_is_extended() */
+	ENTRY_HAS_ITEMS = 64,          /* the inline value is a collection */
 };
 
 struct collection;
@@ -130,7 +132,7 @@ entry_blob(const struct entry *e) /* NULL: inline */
 }
 
 static inline struct collection *
-entry_collection(const struct entry *e) /* NULL: a string */
+entry_collection(const struct entry *e) /* NULL: a string, or embedded; see entry_open() */
 {
 	struct collection *c = NULL;
 	if (e->flags & ENTRY_HAS_COLLECTION)

@@ -223,7 +223,7 @@ entry_create(struct keyspace *ks, struct span key, size_t value_len, uint64_t ex
 	if (e == NULL)
 		return NULL;
 	*e = (struct entry){.short_key_len = is_long ? ENTRY_SHORT_KEY_MAX : (uint8_t)len,
-			    .value_len = (outside != 0 ? 0 : value_len) & 0x1fffu,
+			    .value_len = (outside & ENTRY_OUTSIDE ? 0 : value_len) & 0x1fffu,
 			    .flags = (uint8_t)flags};
 	if (expire_ms != 0)
 		memcpy(e->bytes, &expire_ms, sizeof(expire_ms));
@@ -667,10 +667,32 @@ keyspace_put_blob(struct keyspace *ks, const struct key *key, struct blob *blob,
 }
 
 enum key_result
+keyspace_put_embedded(struct keyspace *ks, const struct key *key, const struct collection *c,
+		      uint64_t expire_ms)
+{
+	struct place place;
+	const struct entry *old = find(ks, key, &place);
+	about_to_change(ks, key);
+	struct entry *e = entry_create(ks, (struct span){key->at, key->len}, embedded_size(c),
+				       expire_ms, ENTRY_HAS_ITEMS);
+	if (e == NULL)
+		return refused(ks);
+	e->type = c->type;
+	embedded_write(c, value_at(e));
+	note_access(ks, e, old);
+	return install(ks, key, e, old == NULL) ? KEY_OK : refused(ks);
+}
+
+enum key_result
 keyspace_put_collection(struct keyspace *ks, const struct key *key, struct collection *c,
 			uint64_t expire_ms)
 {
 	struct place place;
+	if (embedded_size(c) > 0) {
+		enum key_result result = keyspace_put_embedded(ks, key, c, expire_ms);
+		collection_destroy(ks->allocator, c);
+		return result;
+	}
 	const struct entry *old = find(ks, key, &place);
 	ASSERT(!collection_is_void(c)); /* a key never has an empty collection, except a stream */
 	about_to_change(ks, key);
@@ -690,6 +712,89 @@ keyspace_put_collection(struct keyspace *ks, const struct key *key, struct colle
 	if (c->type == VALUE_STREAM)
 		keyspace_note_stream(ks, e);
 	return KEY_OK;
+}
+
+/* Returns a copy of a collection's entry for another form of the value, or NULL. */
+static struct entry *
+entry_like(struct keyspace *ks, const struct entry *old, size_t value_len, unsigned form)
+{
+	struct entry *e = entry_create(ks, entry_key(old), value_len, entry_expire_ms(old), form);
+	if (e != NULL) {
+		e->type = old->type;
+		e->access = old->access;
+	}
+	return e;
+}
+
+/* Puts such a copy in the place of *old, which is freed without its value. */
+static void
+exchange(struct keyspace *ks, const struct key *key, struct entry **old, struct entry *e)
+{
+	struct place place;
+	const struct entry *found = find(ks, key, &place);
+	ASSERT(found != NULL && found == *old);
+	place.bucket->at[place.index] = link_to(ks, e);
+	ks->allocator->release(ks->allocator, *old, entry_size_of(*old));
+	*old = e;
+}
+
+struct collection *
+keyspace_detach(struct keyspace *ks, const struct key *key, struct entry **e,
+		struct collection_view *view)
+{
+	struct entry *other = entry_like(ks, *e, 0, ENTRY_HAS_COLLECTION);
+	struct collection *c = other != NULL ? view_detach(ks->allocator, view) : NULL;
+	if (c != NULL) {
+		set_outside(other, c);
+		exchange(ks, key, e, other);
+	} else if (other != NULL) {
+		ks->allocator->release(ks->allocator, other, entry_size_of(other));
+	}
+	return c;
+}
+
+/* Gives *e room for an embedded collection of size bytes, or returns false. An entry stays if it is
+ * at most an eighth too large. One that only saves memory does not overdraw. */
+static bool
+fit_entry(struct keyspace *ks, const struct key *key, struct entry **e, size_t size)
+{
+	struct allocator *a = ks->allocator;
+	const bool is_embedded = (*e)->flags & ENTRY_HAS_ITEMS,
+		   grows = is_embedded && size > (*e)->value_len;
+	size_t had = entry_size_of(*e), needs = had - (*e)->value_len + size;
+	if (is_embedded && !grows && needs >= had - had / 8)
+		return true;
+	if (is_embedded && a->usable(a, needs) == a->usable(a, had)) {
+		(*e)->value_len = size & 0x1fffu;
+		return true;
+	}
+	enum overdraw before = allocator_allow(a, grows ? a->overdraws : OVERDRAW_NONE);
+	struct entry *other = entry_like(ks, *e, size, ENTRY_HAS_ITEMS);
+	allocator_allow(a, before);
+	if (other != NULL)
+		exchange(ks, key, e, other);
+	return other != NULL || (is_embedded && !grows);
+}
+
+bool
+keyspace_settle(struct keyspace *ks, const struct key *key, struct entry **e, struct collection **c,
+		struct collection_view *view)
+{
+	const bool is_view = *c == &view->c;
+	size_t size = embedded_size(*c);
+	bool embeds = size > 0 && fit_entry(ks, key, e, size);
+	if (embeds)
+		embedded_write(*c, value_at(*e));
+	if (!is_view) {
+		if (embeds)
+			collection_destroy(ks->allocator, *c);
+		*c = embeds ? NULL : *c;
+		return true;
+	}
+	*c = size == 0 ? keyspace_detach(ks, key, e, view) : NULL;
+	if (*c == NULL)
+		view_close(ks->allocator, view);
+	return embeds || *c != NULL;
 }
 
 void
@@ -786,7 +891,7 @@ keyspace_expire(struct keyspace *ks, const struct key *key, uint64_t expire_ms, 
 	/* The blob or collection moves to the new entry, and is not freed with the old one. */
 	memcpy((uint8_t *)(uintptr_t)entry_key_at(e) + entry_key_len(e),
 	       entry_key_at(old) + entry_key_len(old),
-	       outside != 0 ? sizeof(void *) : old->value_len);
+	       outside & ENTRY_OUTSIDE ? sizeof(void *) : old->value_len);
 	place.bucket->at[place.index] = link_to(ks, e);
 	if (expire_ms != 0)
 		count_expiry(ks, key, expire_ms);

@@ -23,6 +23,7 @@
 #include "app/db/store/access.h"
 #include "app/db/store/allocator.h"
 #include "app/db/store/collection.h"
+#include "app/db/store/embedded.h"
 #include "app/db/store/entry.h"
 #include "app/db/store/keyspace_database.h"
 #include "app/db/store/keyspace_lock.h"
@@ -155,9 +156,21 @@ enum key_result keyspace_load(struct keyspace *ks, const struct key *key, struct
 enum key_result keyspace_put_blob(struct keyspace *ks, const struct key *key, struct blob *blob,
 				  uint64_t expire_ms);
 /* Sets the key to a collection, which must not be empty. It takes ownership of c, and destroys it
- * on KEY_FULL. */
+ * on KEY_FULL or if it is embedded. */
 enum key_result keyspace_put_collection(struct keyspace *ks, const struct key *key,
 					struct collection *c, uint64_t expire_ms);
+/* Does the same with a copy of a collection that has an embedded_size(). */
+enum key_result keyspace_put_embedded(struct keyspace *ks, const struct key *key,
+				      const struct collection *c, uint64_t expire_ms);
+/* Stores an edited collection, which is not empty, in the form that suits its size. *c is from
+ * entry_open() with this view. *e may move, and *c too; it becomes NULL if it is embedded. Returns
+ * false if a view has grown and there is no memory. The key then has its old value. */
+bool keyspace_settle(struct keyspace *ks, const struct key *key, struct entry **e,
+		     struct collection **c, struct collection_view *view);
+/* Gives the key the allocated form of its view, and returns that. *e moves. Returns NULL if there
+ * is no memory, and then nothing has changed. */
+struct collection *keyspace_detach(struct keyspace *ks, const struct key *key, struct entry **e,
+				   struct collection_view *view);
 /* Call this when a load has stored a key in another slot than the key before, and at its end with
  * the last slot twice. Files are mostly sorted by slot, so a new table gets the size of the
  * previous one at once, and that one shrinks if it has got too much. */

@@ -314,7 +314,8 @@ later(uint64_t due_ms, const struct segment *s)
 static void
 check_entry(const struct entry *e, uint32_t slot, uint64_t due_ms, struct keyspace_sums *sums)
 {
-	const struct collection *c = entry_collection(e);
+	struct collection_view view;
+	const struct collection *c = entry_open(e, &view);
 	bool expires = (e->flags & ENTRY_HAS_EXPIRE) != 0;
 	bool timed = (e->flags & ENTRY_HAS_TIMED_FIELDS) != 0;
 	ASSERT(key_slot(entry_key_at(e), entry_key_len(e)) == slot);

@@ -131,6 +131,7 @@ enum leaf_form {
 	LEAF_PLAIN,
 	LEAF_COMPRESSED,   /* tree_compress.h */
 	LEAF_DECOMPRESSED, /* a reader's plain copy of such a leaf */
+	LEAF_IN_VIEW,      /* it is not allocated (embedded.h) */
 };
 
 struct tree_node {

@@ -43,6 +43,19 @@ scratch_keep(struct scratch *s, struct allocator *a, const struct tree_cursor *c
 	return copy != NULL;
 }
 
+bool
+scratch_open(struct scratch *s, struct allocator *a, const struct entry *e, struct collection **c)
+{
+	struct collection_view *view = NULL;
+	*c = NULL;
+	if (e != NULL && (e->flags & ENTRY_HAS_ITEMS) &&
+	    (view = scratch_take(s, a, sizeof(*view))) == NULL)
+		return false;
+	if (e != NULL)
+		*c = entry_open(e, view);
+	return true;
+}
+
 void
 scratch_free(struct scratch *s, struct allocator *a)
 {

@@ -1,7 +1,7 @@
 /* app/db/store/scratch.h - memory that a command takes in pieces, and frees at once. The caller
  * passes the same allocator each time. */
 #pragma once
-#include "app/db/store/tree.h"
+#include "app/db/store/embedded.h"
 
 struct scratch { /* all zero: empty */
 	struct scratch_chunk *last;
@@ -13,4 +13,7 @@ struct scratch { /* all zero: empty */
  * there is no memory. */
 [[nodiscard]] bool scratch_keep(struct scratch *s, struct allocator *a, const struct tree_cursor *c,
 				struct span *text);
+/* Sets *c as entry_open() would, or to NULL if e is NULL. Returns false if there is no memory. */
+[[nodiscard]] bool scratch_open(struct scratch *s, struct allocator *a, const struct entry *e,
+				struct collection **c);
 void scratch_free(struct scratch *s, struct allocator *a);

@@ -60,6 +60,13 @@ child_of(struct tree_node *n)
 	return (struct child){.node = n, .key = first_key(n), .items = items_of(n)};
 }
 
+static inline void
+free_node(struct allocator *a, struct tree_node *n)
+{
+	if (n->form != LEAF_IN_VIEW)
+		a->release(a, n, n->size);
+}
+
 /* ---- owning ---- */
 
 /* Adds a reference to everything that this node refers to, because another node has a copy of its
@@ -137,7 +144,7 @@ release_live(struct allocator *a, struct tree_node *n, unsigned *steps)
 			return false;
 		if (n->level == 0)
 			steps_spend(steps, leaf_release_blobs(a, n) / BLOBS_PER_STEP);
-		a->release(a, n, n->size);
+		free_node(a, n);
 	}
 	steps_spend(steps, 1);
 	return true;
@@ -153,7 +160,7 @@ leave(struct allocator *a, struct tree_node *n)
 		release_live(a, n,
 			     &(unsigned){UINT32_MAX}); /* it goes no deeper than that content */
 	} else {
-		a->release(a, n, n->size);
+		free_node(a, n);
 	}
 }
 
@@ -600,7 +607,7 @@ lower_root(struct allocator *a, struct tree *t)
 		leave(a, root);
 	}
 	if (t->root->count == 0) {
-		a->release(a, t->root, t->root->size);
+		free_node(a, t->root);
 		t->root = NULL;
 	}
 }
@@ -647,7 +654,7 @@ static inline bool
 is_worth_fitting(const struct tree_cursor *c)
 {
 	const struct tree_node *leaf = c->at[0].node;
-	return shape_is_compact(leaf->shape) && leaf->count > 0 &&
+	return shape_is_compact(leaf->shape) && leaf->form == LEAF_PLAIN && leaf->count > 0 &&
 	       leaf_packed_size(leaf) < leaf->size - leaf->size / (c->levels == 1 ? 4u : 8u) &&
 	       (c->levels == 1 || (c->levels == 2 && c->at[1].node->count <= FITTED_LEAVES));
 }
@@ -826,6 +833,7 @@ tree_replace_value_blob(const struct tree_cursor *c, struct blob *blob)
 struct tree
 tree_ref(const struct tree *t)
 {
+	ASSERT(t->root == NULL || t->root->form != LEAF_IN_VIEW);
 	if (t->root != NULL)
 		references_add(&t->root->references);
 	return *t;

@@ -3,7 +3,7 @@
 #include "app/data/persist/rdb/rdb_estimate.h"
 
 #include "app/db/exec/server.h"
-#include "app/db/store/entry.h"
+#include "app/db/store/embedded.h"
 #include "proto/base/elapsed.h"
 #include "proto/rdb/short_strings.h"
 
@@ -65,6 +65,8 @@ end_sample(struct rdb_estimate *e)
 	if (c == NULL)
 		return;
 	e->sample.bytes += a->used - used;
+	if (embedded_size(c) > 0)
+		e->sample.bytes = a->usable(a, embedded_size(c));
 	collection_destroy(a, c);
 	e->kind->samples.weight += e->sample.weight;
 	e->kind->samples.bytes += e->sample.bytes;

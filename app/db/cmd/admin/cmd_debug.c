@@ -111,6 +111,7 @@ mix_members(uint8_t digest[SHA1_SIZE], struct collection *c)
 static void
 mix_value(uint8_t digest[SHA1_SIZE], const struct entry *e)
 {
+	struct collection_view view;
 	/* Between hashes and streams Redis counts modules' types. */
 	const uint8_t type[4] = {0, 0, 0, e->type == VALUE_STREAM ? 6 : e->type};
 	mix(digest, (struct span){type, sizeof(type)});
@@ -119,7 +120,7 @@ mix_value(uint8_t digest[SHA1_SIZE], const struct entry *e)
 	else if (e->type == VALUE_STREAM)
 		mix_entries(digest, stream_of(entry_collection(e)));
 	else
-		mix_members(digest, entry_collection(e));
+		mix_members(digest, entry_open(e, &view));
 	if (entry_expire_ms(e) != 0)
 		add_hash(digest, SPAN("!!expire!!"));
 }

@@ -599,7 +599,7 @@ static bool
 begin(struct search *s, uint32_t from, struct resp_writer *w)
 {
 	const struct entry *e = read_key(s->server, s->call->argv[from]);
-	s->c = e != NULL ? entry_collection(e) : NULL;
+	s->c = e != NULL ? entry_open(e, &s->server->view) : NULL;
 	return check_type(e, VALUE_ZSET, w);
 }
 

@@ -38,8 +38,11 @@ put_long_string(struct server *server, const struct key *to, const struct entry 
 static enum key_result
 put_value(struct server *server, const struct key *to, const struct entry *e, bool moves)
 {
-	const struct collection *c = entry_collection(e);
+	struct collection_view view;
+	const struct collection *c = entry_open(e, &view);
 	uint64_t expire_ms = entry_expire_ms(e);
+	if (c == &view.c)
+		return keyspace_put_embedded(server->keys, to, c, expire_ms);
 	if (entry_blob(e) != NULL)
 		return put_long_string(server, to, e, moves);
 	if (c == NULL)
@@ -156,8 +159,9 @@ shown_encoding(const struct collection *c, const struct config *config)
 const char *
 entry_encoding_name(const struct server *server, const struct entry *e)
 {
+	struct collection_view view;
 	if (e->type != VALUE_STRING)
-		return encoding_name(shown_encoding(entry_collection(e), &server->config));
+		return encoding_name(shown_encoding(entry_open(e, &view), &server->config));
 	if (is_integer(entry_value(e)))
 		return "int";
 	return entry_value(e).len <= EMBEDDED_MAX ? "embstr" : "raw";

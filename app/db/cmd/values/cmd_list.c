@@ -407,7 +407,8 @@ cmd_lset(struct server *server, struct call *call, struct resp_writer *w)
 	tree_seek(&m.c->items, rank, &at);
 	m.changed = tree_set_name(members_allocator(&m), &m.c->items, &at, call->argv[3]);
 	m.rank = rank;
-	members_end(&m, w);
+	if (!members_end(&m, w))
+		return;
 	if (m.changed > 0)
 		resp_simple(w, "OK");
 	else
@@ -438,7 +439,8 @@ cmd_linsert(struct server *server, struct call *call, struct resp_writer *w)
 	}
 	bool inserted = insert_at(&m, tree_rank(&at) + behind, call->argv[4]);
 	int64_t now = (int64_t)length(m.c);
-	members_end(&m, w);
+	if (!members_end(&m, w))
+		return;
 	if (inserted)
 		resp_integer(w, now);
 	else
@@ -533,7 +535,7 @@ cmd_ltrim(struct server *server, struct call *call, struct resp_writer *w)
 		return;
 	}
 	/* Removing single elements needs no memory, so LTRIM also works on a full node. */
-	if (length(m.c) - stay > TRIM_SINGLY_MAX && cut_ends(&m, first, stay))
+	if (length(m.c) - stay > TRIM_SINGLY_MAX && members_detach(&m) && cut_ends(&m, first, stay))
 		first = 0;
 	for (uint64_t i = 0; m.c != NULL && i < first && !full; i++)
 		full = !remove_at(&m, 0);
@@ -560,21 +562,31 @@ take_end(struct span word, enum list_end *end, struct resp_writer *w)
 	return false;
 }
 
+/* Opens the destination in other, unless it is the source. Returns the one that it is, or replies
+ * and returns NULL. */
+static struct members *
+begin_destination(struct members *from, struct call *call, struct members *other,
+		  struct resp_writer *w)
+{
+	if (!members_begin(from->server, call->argv[2], VALUE_LIST, other, w))
+		return NULL;
+	return span_equal(call->argv[1], call->argv[2]) ? from : other;
+}
+
 /* The element is copied, inserted and only then removed, so both keys may be the same list. */
 static void
 move(struct server *server, struct call *call, enum list_end from_end, enum list_end to_end,
      struct resp_writer *w)
 {
-	struct members from, to;
+	struct members from, other, *to;
 	struct tree_cursor at;
-	bool same = span_equal(call->argv[1], call->argv[2]);
 	if (!members_begin(server, call->argv[1], VALUE_LIST, &from, w))
 		return;
 	if (from.c == NULL) {
 		resp_null(w);
 		return;
 	}
-	if (!members_begin(server, call->argv[2], VALUE_LIST, &to, w))
+	if ((to = begin_destination(&from, call, &other, w)) == NULL)
 		return;
 	uint64_t rank = from_end == LIST_HEAD_END ? 0 : length(from.c) - 1;
 	tree_seek(&from.c->items, rank, &at);
@@ -589,18 +601,20 @@ move(struct server *server, struct call *call, enum list_end from_end, enum list
 		blob_ref(blob);
 	else if (item.name.len > 0)
 		item.name.at = memcpy(packed, item.name.at, item.name.len);
-	uint64_t to_rank = to_end == LIST_HEAD_END ? 0 : length(to.c);
-	bool moved = members_make(&to, VALUE_LIST, w);
-	if (moved && !insert_at(&to, to_rank, item.name)) {
+	uint64_t to_rank = to_end == LIST_HEAD_END ? 0 : length(to->c);
+	bool moved = members_make(to, VALUE_LIST, w);
+	if (moved && !insert_at(to, to_rank, item.name)) {
 		moved = false;
 		reply_out_of_memory(w);
 	}
-	moved = members_end(&to, w) && moved;
-	if (moved) {
-		remove_at(&from, same && to_end == LIST_HEAD_END ? rank + 1 : rank);
-		from.entry = keyspace_find(from.server->keys, &from.key, server->unix_ms);
-		members_end(&from, w);
-		keyspace_count_changes(from.server->keys, -1); /* Redis counts a move once */
+	if (to != &from) {
+		moved = members_end(to, w) && moved;
+		from.entry = keyspace_find(server->keys, &from.key, server->unix_ms);
+	}
+	if (moved)
+		remove_at(&from, to == &from && to_end == LIST_HEAD_END ? rank + 1 : rank);
+	if (members_end(&from, w) && moved) {
+		keyspace_count_changes(server->keys, -1); /* Redis counts a move once */
 		resp_bulk(w, item.name);
 	}
 	if (blob != NULL)
@@ -700,14 +714,14 @@ move_block(struct block *b, struct members *from, struct members *to, struct res
 		reply_out_of_memory(w);
 	}
 	tree_release(members_allocator(to), &before);
-	if (!members_end(to, w) || !fits) {
+	fits = (to == from || members_end(to, w)) && fits;
+	if (!fits)
 		roll_back(from, &b->source);
-		return false;
-	}
 	from->entry = keyspace_find(server->keys, &from->key, server->unix_ms);
 	members_end(from, w);
-	keyspace_count_changes(server->keys, -(int64_t)b->count); /* a move counts once */
-	return true;
+	if (fits)
+		keyspace_count_changes(server->keys, -(int64_t)b->count); /* a move counts once */
+	return fits;
 }
 
 /* Replicas get a pop and a push. If the pop empties the destination, its TTL is set again. */
@@ -737,7 +751,7 @@ feed_block(struct block *b, const struct members *from, const struct call *call)
 static void
 cmd_lmovem(struct server *server, struct call *call, struct resp_writer *w)
 {
-	struct members from, to;
+	struct members from, other, *to;
 	struct block b;
 	struct leaf_buffer buffer;
 	if (!take_block(call, &b, w) || !members_begin(server, call->argv[1], VALUE_LIST, &from, w))
@@ -746,13 +760,18 @@ cmd_lmovem(struct server *server, struct call *call, struct resp_writer *w)
 		resp_null_array(w);
 		return;
 	}
-	if (!members_begin(server, call->argv[2], VALUE_LIST, &to, w) ||
-	    !members_make(&to, VALUE_LIST, w))
+	if ((to = begin_destination(&from, call, &other, w)) == NULL)
 		return;
+	if (!members_detach(&from) || !members_detach(to) || !members_make(to, VALUE_LIST, w)) {
+		if (w->errors == from.errors)
+			reply_out_of_memory(w);
+		members_end(&from, w);
+		return;
+	}
 	b.count = b.count < length(from.c) ? b.count : length(from.c);
 	b.buffer = &buffer;
 	b.source = tree_ref(&from.c->items);
-	if (move_block(&b, &from, &to, w)) {
+	if (move_block(&b, &from, to, w)) {
 		feed_block(&b, &from, call);
 		resp_array(w, b.count);
 		for (uint64_t i = 0; i < b.count; i++)

@@ -5,6 +5,7 @@
 #include "app/db/exec/table/command_list.h"
 #include "app/db/store/lookahead.h"
 #include "app/db/store/order.h"
+#include "app/db/store/scratch.h"
 #include "proto/base/number.h"
 
 #define NO_VALUE ((struct span){NULL, 0})
@@ -265,6 +266,7 @@ struct combine {
 	struct collection **operands; /* NULL: empty */
 	uint32_t count, room;         /* of operands: in use, and allocated */
 	struct collection *absorbed;  /* an operand that replaces small ones, or NULL */
+	struct scratch views;         /* of embedded operands */
 	enum set_operation operation;
 	struct builder *out;   /* collects a union or a result to be stored; may be NULL */
 	uint64_t *marks;       /* gets a bit for the rank of each member found; may be NULL */
@@ -273,11 +275,12 @@ struct combine {
 };
 
 static void
-release_operands(const struct combine *o)
+release_operands(struct combine *o)
 {
 	struct allocator *a = o->server->allocator;
 	if (o->absorbed != NULL)
 		collection_destroy(a, o->absorbed);
+	scratch_free(&o->views, a);
 	a->release(a, o->operands, o->room * sizeof(*o->operands));
 }
 
@@ -309,8 +312,10 @@ take_operands(struct combine *o, struct call *call, uint32_t from, uint32_t end,
 	}
 	for (uint32_t i = 0; i < o->count; i++) {
 		const struct entry *e = read_key(o->server, call->argv[from + i]);
-		o->operands[i] = e != NULL ? entry_collection(e) : NULL;
-		if (!check_type(e, VALUE_SET, w)) {
+		bool is_open = scratch_open(&o->views, a, e, &o->operands[i]);
+		if (!is_open)
+			reply_out_of_memory(w);
+		if (!is_open || !check_type(e, VALUE_SET, w)) {
 			release_operands(o);
 			return false;
 		}

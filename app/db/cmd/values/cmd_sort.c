@@ -220,8 +220,9 @@ read_string(struct sorting *s, const struct pattern *p, const struct key *key)
 		return nothing;
 	if (p->field.at == NULL)
 		return entry_value(e);
-	s->feeds_result |= entry_collection(e)->timed;
-	return field_find(&server->rules, entry_collection(e), p->field, server->unix_ms, &s->field)
+	struct collection *c = entry_open(e, &server->view);
+	s->feeds_result |= c->timed;
+	return field_find(&server->rules, c, p->field, server->unix_ms, &s->field)
 		       ? tree_item(&s->field).value
 		       : nothing;
 }
@@ -406,11 +407,13 @@ put_results(struct sorting *s, struct builder *list, struct resp_writer *w)
 	return fine;
 }
 
-/* Feeds the stored list, which is NULL if it is empty, instead of the command. A replica ignores
+/* Feeds the stored list instead of the command. A replica ignores
  * expiry, so it would find fields that have expired here. It may also refuse a weight. */
 static void
-feed_list(struct server *server, struct span key, struct collection *list)
+feed_list(struct server *server, struct span key)
 {
+	const struct entry *e = find_key_as_left(server, key);
+	struct collection *list = e != NULL ? entry_open(e, &server->view) : NULL;
 	struct tree_cursor at;
 	struct leaf_buffer buffer;
 	struct feed_mark mark = feed_begin(server);
@@ -447,7 +450,7 @@ finish(struct sorting *s, struct resp_writer *w)
 	if (results > 0)
 		keyspace_count_changes(s->server->keys, (int64_t)results - 1);
 	if (s->feeds_result && s->server->feed.on)
-		feed_list(s->server, s->call->argv[s->order.stored_at], results > 0 ? list : NULL);
+		feed_list(s->server, s->call->argv[s->order.stored_at]);
 	resp_integer(w, (int64_t)results);
 }
 
@@ -471,7 +474,8 @@ run_sort(struct server *server, struct call *call, bool stores, struct resp_writ
 		s.order.alpha = true;
 		s.order.by = (struct span){NULL, 0};
 	}
-	struct collection *c = e != NULL ? entry_collection(e) : NULL;
+	struct collection *c =
+		e != NULL ? entry_open(e, &server->view) : NULL; /* until prepare() */
 	uint64_t size = c != NULL ? collection_count(c) : 0;
 	settle_window(&s, size);
 	s.count = s.order.unsorted ? s.length : size;

@@ -616,7 +616,7 @@ cmd_zrangestore(struct server *server, struct call *call, struct resp_writer *w)
 	    !take_bounds(call->argv[3], call->argv[4], &r, w))
 		return;
 	const struct entry *e = read_key(server, call->argv[2]);
-	struct collection *from = e != NULL ? entry_collection(e) : NULL;
+	struct collection *from = e != NULL ? entry_open(e, &server->view) : NULL;
 	if (!check_type(e, VALUE_ZSET, w))
 		return;
 	settle(&r, from);

@@ -9,6 +9,7 @@
 #include "app/db/cmd/values/members.h"
 #include "app/db/exec/table/command_list.h"
 #include "app/db/exec/text.h"
+#include "app/db/store/scratch.h"
 #include "proto/base/sort.h"
 
 enum operation { OPERATION_UNION, OPERATION_INTER, OPERATION_DIFF };
@@ -26,6 +27,7 @@ struct merge {
 	bool counts, with_scores; /* ZINTERCARD; WITHSCORES */
 	bool feeds_result;        /* some replicas would refuse the call, or get other scores */
 	struct source *sources;
+	struct scratch views; /* of embedded sources */
 	uint32_t count;
 	int64_t limit; /* of what is counted; 0: none */
 	uint64_t found;
@@ -80,10 +82,14 @@ take_sources(struct merge *m, struct call *call, uint32_t at, struct resp_writer
 	}
 	for (uint32_t i = 0; i < m->count; i++) {
 		const struct entry *e = read_key(m->server, call->argv[at + 1 + i]);
-		m->sources[i] = (struct source){e != NULL ? entry_collection(e) : NULL, 1};
-		if (e != NULL && e->type == VALUE_SET)
+		m->sources[i].weight = 1;
+		bool is_open = scratch_open(&m->views, a, e, &m->sources[i].c);
+		if (!is_open)
+			reply_out_of_memory(w);
+		else if (e != NULL && e->type == VALUE_SET)
 			continue;
-		if (!check_type(e, VALUE_ZSET, w)) {
+		if (!is_open || !check_type(e, VALUE_ZSET, w)) {
+			scratch_free(&m->views, a);
 			a->release(a, m->sources, sources_size(m));
 			return false;
 		}
@@ -341,6 +347,7 @@ combine(struct merge m, struct call *call, bool stored, struct resp_writer *w)
 			filter_first(&m);
 		finish(&m, call, stored, w);
 	}
+	scratch_free(&m.views, a);
 	a->release(a, m.sources, sources_size(&m));
 }
 

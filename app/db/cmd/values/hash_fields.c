@@ -148,13 +148,15 @@ hash_fields_due(void *owner, const struct key *key, struct entry *entry, uint64_
 static void
 settle(struct members *m)
 {
-	if (m->entry != NULL)
+	if (m->entry != NULL && m->c != &m->view.c)
 		entry_set_collection(m->entry, m->c);
 }
 
 enum put_result
 hash_put(struct members *m, struct span name, struct span value, uint64_t at_ms)
 {
+	if (at_ms != FIELD_FOREVER && !members_detach(m))
+		return PUT_FULL;
 	enum put_result result =
 		field_put(members_allocator(m), members_rules(m), &m->c, name, value, at_ms);
 	settle(m);
@@ -164,6 +166,8 @@ hash_put(struct members *m, struct span name, struct span value, uint64_t at_ms)
 bool
 hash_set_time(struct members *m, struct span name, uint64_t at_ms)
 {
+	if (at_ms != FIELD_FOREVER && !members_detach(m))
+		return false;
 	bool set = field_set_time(members_allocator(m), members_rules(m), &m->c, name, at_ms);
 	settle(m);
 	return set;

@@ -27,7 +27,7 @@ members_find(struct server *server, struct call *call, enum value_type type, str
 	     struct resp_writer *w)
 {
 	const struct entry *e = find_first_key(server, call);
-	*c = e != NULL ? entry_collection(e) : NULL;
+	*c = e != NULL ? entry_open(e, &server->view) : NULL;
 	return check_type(e, type, w);
 }
 
@@ -35,14 +35,17 @@ bool
 members_begin(struct server *server, struct span name, enum value_type type, struct members *m,
 	      struct resp_writer *w)
 {
-	*m = (struct members){.server = server, .used = server->data->used};
+	memset(m, 0, offsetof(struct members, view));
+	m->server = server;
+	m->used = server->data->used;
+	m->errors = w->errors;
 	keyspace_key(server->keys, name, &m->key);
 	m->entry = use_key(server, &m->key);
 	if (!check_type(m->entry, type, w))
 		return false;
 	if (m->entry == NULL)
 		return true;
-	m->c = entry_collection(m->entry);
+	m->c = entry_open(m->entry, &m->view);
 	keyspace_edit(m->server->keys, &m->key);
 	return true;
 }
@@ -87,6 +90,24 @@ members_built(struct builder *b, bool full, struct resp_writer *w)
 }
 
 bool
+members_detach(struct members *m)
+{
+	if (m->c != &m->view.c)
+		return true;
+	struct collection *c = keyspace_detach(m->server->keys, &m->key, &m->entry, &m->view);
+	m->c = c != NULL ? c : m->c;
+	return c != NULL;
+}
+
+static bool
+end_without_memory(const struct members *m, struct resp_writer *w)
+{
+	if (w->errors == m->errors)
+		reply_out_of_memory(w);
+	return false;
+}
+
+bool
 members_end(struct members *m, struct resp_writer *w)
 {
 	struct keyspace *ks = m->server->keys;
@@ -105,9 +126,11 @@ members_end(struct members *m, struct resp_writer *w)
 		return true;
 	}
 	if (m->entry != NULL && !empty) {
+		if (!keyspace_settle(ks, &m->key, &m->entry, &m->c, &m->view))
+			return end_without_memory(m, w);
 		if (m->changed > 0 || m->touched)
 			keyspace_edited(ks, &m->key, m->changed);
-		if (m->c->timed)
+		if (m->c != NULL && m->c->timed)
 			keyspace_note_fields(ks, &m->key, m->entry, field_times_first(m->c));
 		return true;
 	}
@@ -116,9 +139,11 @@ members_end(struct members *m, struct resp_writer *w)
 	} else if (empty) {
 		collection_destroy(members_allocator(m), m->c);
 		return true;
-	} else if (keyspace_put_collection(ks, &m->key, m->c, 0) != KEY_OK) {
-		reply_out_of_memory(w);
-		return false;
+	} else {
+		struct collection *c = m->c;
+		m->c = embedded_size(c) > 0 ? NULL : c;
+		if (keyspace_put_collection(ks, &m->key, c, 0) != KEY_OK)
+			return end_without_memory(m, w);
 	}
 	keyspace_count_changes(ks, m->changed > 0 ? (int64_t)m->changed - 1 : 0);
 	return true;
@@ -144,13 +169,14 @@ members_feed_zset(struct server *server, struct span key)
 {
 	char text[DOUBLE_TEXT_MAX];
 	struct tree_cursor at;
+	struct collection_view view;
 	if (!server->feed.on)
 		return;
 	const struct entry *e = find_key_as_left(server, key);
 	struct feed_mark mark = feed_begin(server);
 	feed_instead(server, (struct span[]){SPAN("DEL"), key}, 2);
 	if (e != NULL)
-		tree_seek(&entry_collection(e)->scores, 0, &at);
+		tree_seek(&entry_open(e, &view)->scores, 0, &at);
 	while (e != NULL && !tree_at_end(&at)) {
 		struct feed_words words =
 			feed_words_begin(server, (struct span[]){SPAN("ZADD"), key}, 2);
@@ -704,7 +730,7 @@ pop_some(struct server *server, struct call *call, bool waits, const struct pop_
 	 struct resp_writer *w)
 {
 	struct pop_order o;
-	struct members m = {.c = NULL};
+	struct members m;
 	struct blocked_client_keys keys = {.type = form->type};
 	if (!take_pop_order(call, waits ? 2 : 1, form->words[0], form->words[1], &o, w) ||
 	    (waits && !take_timeout(call->argv[1], &keys.timeout_ms, w)))
@@ -713,6 +739,7 @@ pop_some(struct server *server, struct call *call, bool waits, const struct pop_
 	keys.count = o.end - o.first;
 	blocked_client_narrow(call, &keys);
 	uint32_t i = keys.first;
+	m.c = NULL;
 	for (; i < keys.first + keys.count && m.c == NULL; i++)
 		if (!members_begin(server, call->argv[i], form->type, &m, w))
 			return;

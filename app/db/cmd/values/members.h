@@ -22,7 +22,9 @@ struct members {
 	bool quiet;           /* do not trigger WATCH: only a stream's groups have changed */
 	/* For tree_compress(): where the middle of a list was edited, and what its ends have got. */
 	uint64_t rank, pushed;
-	size_t used; /* of the allocator, at the beginning */
+	size_t used;                 /* of the allocator, at the beginning */
+	uint32_t errors;             /* of the reply, at the beginning */
+	struct collection_view view; /* c may lie here; it begins unset */
 };
 
 static inline struct allocator *
@@ -37,8 +39,8 @@ members_rules(const struct members *m)
 	return &m->server->rules;
 }
 
-/* Sets *c to the first key's collection, or to NULL if there is no such key. If the key has another
- * type, it replies and returns false. */
+/* Sets *c to the first key's collection, or to NULL if there is no such key. It may lie in
+ * server->view. If the key has another type, it replies and returns false. */
 bool members_find(struct server *server, struct call *call, enum value_type type,
 		  struct collection **c, struct resp_writer *w);
 /* Opens any key for writing, without counting a hit; m->c is NULL if it does not exist. If the key
@@ -56,8 +58,12 @@ bool members_builder(struct builder *b, struct server *server, struct allocator 
 /* Ends a builder, and returns its collection. If full is set, or memory runs out now, it replies
  * and returns NULL. */
 struct collection *members_built(struct builder *b, bool full, struct resp_writer *w);
-/* Ends the write: adds a new key, or deletes an emptied one. If there is no memory for a new key,
- * it frees m->c, replies and returns false. */
+/* Makes m->c a collection that can be shared or replaced, if it is a view (embedded.h). Returns false
+ * if there is no memory. */
+bool members_detach(struct members *m);
+/* Ends the write: adds a new key, stores a view, or deletes an emptied key. m->entry may move, and
+ * m->c is NULL afterwards if it has been embedded. Without memory for a key that is new or has
+ * grown, it drops the whole write, replies unless the handler has done so, and returns false. */
 bool members_end(struct members *m, struct resp_writer *w);
 
 /* Replies with an item's name or value, by reference if it is long. */

@@ -165,7 +165,9 @@ check_collection(const struct entry *e, const struct entry *other, const char *l
 		forget_local_state(&replica.memory.table, other);
 	}
 	/* A collection changes its encoding for an item that may then find no memory. */
-	const struct collection *ours = entry_collection(e), *theirs = entry_collection(other);
+	struct collection_view views[2];
+	const struct collection *ours = entry_open(e, &views[0]),
+				*theirs = entry_open(other, &views[1]);
 	if (refuses_memory && ours->encoding != theirs->encoding) {
 		ck_assert_msg(collection_count(ours) == collection_count(theirs), "'%s'", line);
 		return;
@@ -173,7 +175,7 @@ check_collection(const struct entry *e, const struct entry *other, const char *l
 	struct blob *a = rdb_value_dump(primary->data, e, &primary->rules, RDB_VERSION_NEWEST);
 	struct blob *b = rdb_value_dump(&replica.memory.table, other, &replica.server->rules,
 					RDB_VERSION_NEWEST);
-	collection_check(entry_collection(e));
+	collection_check(ours);
 	ck_assert_msg(a->len == b->len && memcmp(a->bytes, b->bytes, a->len) == 0, "'%s'", line);
 	ck_assert(entry_expire_ms(e) == entry_expire_ms(other));
 	blob_release(primary->data, a);

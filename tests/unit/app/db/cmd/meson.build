@@ -7,7 +7,7 @@ foreach path : [
   'admin/info', 'admin/reply_cache', 'command_table', 'limits', 'newer_commands',
   'replies', 'reply_memory', 'scripts/function', 'scripts/scripting', 'values/bits', 'values/geo',
   'values/hash_times', 'values/hll', 'values/key', 'values/large_values', 'values/migrate',
-  'values/rdb_value', 'values/stream', 'values/transfer']
+  'values/rdb_value', 'values/stream', 'values/transfer', 'values/value_forms']
   name = fs.name(path)
   test('unit/' + name,
     executable('test_' + name, fs.parent(path) / 'test_' + name + '.c',
