@@ -7,6 +7,7 @@
 #include "app/db/exec/text.h"
 #include "app/db/store/lookahead.h"
 #include "app/db/store/order.h"
+#include "app/db/store/scratch.h"
 #include "app/db/store/stream_idmp.h"
 #include "proto/base/glob.h"
 #include "proto/base/number.h"
@@ -376,6 +377,7 @@ struct member_scan {
 	uint64_t count;           /* that match */
 	struct resp_writer *w;    /* NULL: only count */
 	struct buffer kept;       /* of struct item */
+	struct scratch names;     /* of those items */
 	bool is_full;
 };
 
@@ -412,8 +414,16 @@ static void
 scan_keep(void *owner, const struct item *item)
 {
 	struct member_scan *s = owner;
+	struct item kept = *item;
+	if (text_may_be_number(item->name)) { /* its digits do not outlast the visit */
+		void *copy = scratch_take(&s->names, s->server->allocator, item->name.len);
+		s->is_full |= copy == nullptr;
+		if (copy == nullptr)
+			return;
+		kept.name.at = memcpy(copy, item->name.at, item->name.len);
+	}
 	s->is_full |= !buffer_append(&s->kept, s->server->allocator,
-				     (struct span){(const uint8_t *)item, sizeof(*item)});
+				     (struct span){(const uint8_t *)&kept, sizeof(kept)});
 }
 
 /* The items are visited twice, because the count precedes the names. A large sorted set has to
@@ -463,6 +473,7 @@ reply_members_scan(struct server *server, struct call *call, enum value_type typ
 			scan_pass(&s, c, cursor);
 	}
 	buffer_free(&s.kept, server->allocator);
+	scratch_free(&s.names, server->allocator);
 }
 
 /* ---- words ---- */
