@@ -1,5 +1,5 @@
-/* app/db/store/embedded.c - the leaves of all views have one size, so the offsets of scattered texts
- * stay valid in an entry. */
+/* app/db/store/embedded.c - the leaves of all views have one size, so the offsets of scattered
+ * texts stay valid in an entry. */
 #include "app/db/store/embedded.h"
 
 #include "app/db/store/collection_forms.h"

@@ -1,4 +1,4 @@
-/* app/db/store/embedded.h - a small collection that lies in its key's entry, as a short string does.
+/* app/db/store/embedded.h - a small collection that lies in its key's entry, like a short string.
  * That saves two allocations and their headers, which would be a third of its memory.
  *
  *     +----------+--------+-------+

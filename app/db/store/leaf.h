@@ -15,8 +15,8 @@
  * which they were added, with an offset in each place.
  *
  * If shape_is_compact(), each text of two or more characters that number_parse() accepts is stored
- * as a *number*: an integer of 1 to 8 bytes, with LEAF_NUMBER + 0 to 7 in place of a length. Readers
- * get its text in a struct digits of their own.
+ * as a *number*: an integer of 1 to 8 bytes, with LEAF_NUMBER + 0 to 7 in place of a length.
+ * Readers get its text in a struct digits of their own.
  *
  * A leaf of a list is *wide* if it has a long element. Its texts are then scattered, and such an
  * element has LEAF_LONG in its place, and a length of two bytes before its text.

@@ -108,7 +108,7 @@ tree_fill(struct tree_filler *f, const struct item *item)
 	return push(f, item) || push_in_next_leaf(f, item);
 }
 
-/* Does the work of leaf_push() for as many items of short texts as fit, and returns their number. */
+/* Does the work of leaf_push() for as many plain items as fit, and returns their number. */
 static ALWAYS_INLINE uint32_t
 push_texts(struct tree_node *leaf, const struct span *texts, uint32_t count, bool has_value)
 {

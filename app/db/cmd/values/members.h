@@ -20,7 +20,7 @@ struct members {
 	uint64_t changed;     /* elements; the handler counts them */
 	bool touched;         /* trigger WATCH, although no element has changed */
 	bool quiet;           /* do not trigger WATCH: only a stream's groups have changed */
-	/* For tree_compress(): where the middle of a list was edited, and what its ends have got. */
+	/* For tree_compress(): where a list was edited, and how many items it has got. */
 	uint64_t rank, pushed;
 	size_t used;                 /* of the allocator, at the beginning */
 	uint32_t errors;             /* of the reply, at the beginning */
@@ -58,8 +58,8 @@ bool members_builder(struct builder *b, struct server *server, struct allocator 
 /* Ends a builder, and returns its collection. If full is set, or memory runs out now, it replies
  * and returns NULL. */
 struct collection *members_built(struct builder *b, bool full, struct resp_writer *w);
-/* Makes m->c a collection that can be shared or replaced, if it is a view (embedded.h). Returns false
- * if there is no memory. */
+/* Makes m->c a collection that can be shared or replaced, if it is a view (embedded.h). Returns
+ * false if there is no memory. */
 bool members_detach(struct members *m);
 /* Ends the write: adds a new key, stores a view, or deletes an emptied key. m->entry may move, and
  * m->c is NULL afterwards if it has been embedded. Without memory for a key that is new or has
