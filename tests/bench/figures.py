@@ -5,7 +5,8 @@ of that page. The page names the processors, and the result files have the commi
 
 --measure first runs the named benchmarks and replaces their result files. They measure the node of
 the last commit's Debian package (scripts/build shipped). That needs root, two idle cores and about
-an hour for all of them. An incomplete run leaves the old file in place.
+an hour for all of them. An incomplete run leaves the old file in place. POLLIS_PEERS can name the
+paths of the stock servers for families, memory and jobs.
 """
 import argparse
 import os
@@ -273,11 +274,26 @@ def incident(text: str) -> Section:
                                           names, bars))
 
 
+def ratio_rows(text: str, head: Row, row: str) -> list[Row]:
+    """row matches a name, any further words, the figures of all servers, and the ratio."""
+    table: list[Row] = [[*head, "Pollis", *peers(text), "Ratio"]]
+    for name, *words, figures, ratio in (found.groups() for found in rows_of(row, text)):
+        table.append([f"`{name}`", *words, *(rounded(float(figure)) for figure in figures.split()), ratio])
+    for group, mean in (found.groups() for found in rows_of(r"^(.*): \d+ (?:sets|jobs), mean (\S+),", text)):
+        table.append([f"Mean of {group}", *[""] * (len(table[0]) - 2), mean])
+    return table
+
+
 def memory(text: str) -> Section:
-    rows_of(r"^worst: ", text)
-    rows = rows_of(r"^\d+ keys: pollis (\S+) bytes per key +\S+ (\S+)$", text)
-    ours, theirs = (sum(float(row[column]) for row in rows) / len(rows) for column in (1, 2))
-    return Section(headlines=[["Bytes of memory for each small key", f"{ours:.0f}", f"{peers(text)[0]}: {theirs:.0f}"]])
+    most, sorted_sets = (rows_of(rf"^{group}: (\d+) sets, mean (\S+),", text)[0] for group in ("all but .*", "large sorted sets"))
+    return Section(ratio_rows(text, ["Data set", "Bytes per"], r"^(\S+) +([a-z]+)((?: +[\d.]+)+) +(\S+) +[\d.]+ +[\d.]+$"),
+                   [[f"Data that fits in the same memory: {most[1]} common kinds; large sorted sets",
+                     f"{most[2]}×; {sorted_sets[2]}×", f"1×: the better of {' and '.join(peers(text))}"]])
+
+
+def jobs(text: str) -> Section:
+    rows_of(r"(?s)^all jobs: .* a restore takes .* creating a cluster takes ", text)
+    return Section(ratio_rows(text, ["CPU time in ms"], r"^(\S+)((?: +\d+)+) +(\d+\.\d+)$"))
 
 
 def linked(last_line: str) -> Callable[[str], Section]:
@@ -318,7 +334,8 @@ BENCHMARKS = {
     "loopback": Benchmark("loopback.txt", linked(r"(?s)^writes .*^Valkey: "),
                           "scripts/bench production --loopback --deployed --keys 1000000"),
     "aof": Benchmark("aof.txt", linked(r"^(ok|NOT MET): always"), "scripts/bench --only aof"),
-    "memory": Benchmark("memory.txt", memory, "scripts/bench memory --stock valkey-9.1"),
+    "memory": Benchmark("memory.txt", memory, "scripts/bench memory --rounds 3"),
+    "jobs": Benchmark("jobs.txt", jobs, "scripts/bench jobs --rounds 3"),
     "lost-host": Benchmark("lost-host.txt", linked(r"^(ok|NOT MET): "),
                            "scripts/bench lost-host --rounds 3 --only valkey one pairs zone pauses etcd clients"),
     "failures": Benchmark("failures.txt", linked(r"^(ok|NOT MET): "), "scripts/bench failures"),
