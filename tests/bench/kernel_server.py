@@ -30,6 +30,9 @@ class Server:
     def start(self) -> "Server":
         """Returns when the server has loaded its files."""
         login = ["--requirepass", self.password, "--masterauth", self.password] if self.password else []
+        family, _, version = self.program.name.partition("-")
+        if family == "redis" and [*map(int, version.split("."))] >= [8, 12]:  # or it refuses a bus without TLS
+            login += ["--cluster-bus-port-protected-mode", "no"]
         self.process = self.processes.serve(self.folder.name, [
             self.program.path, "--port", self.address[1], "--dir", self.folder, "--save", "", "--enable-debug-command", "yes",
             "--repl-diskless-sync-delay", 0, *login, *self.options])
