@@ -86,7 +86,11 @@ struct cluster_node {
 	struct settings_basis settings;
 	struct replies replies;
 	uint64_t now_us, now_ms;
-	uint64_t rest_us; /* the limit of the sleep after the last turn; 0: there was none */
+	struct {
+		uint64_t until_us; /* the end of the sleep after the last turn; 0: there was none */
+		uint64_t view_version; /* plus 1; 0: none was seen */
+		bool knows_a_replica;  /* in that version */
+	} rest;
 	uint64_t full_logged, full_log_at_ms; /* see watch_node_limit() */
 	uint64_t unix_ms;                     /* the wall clock at now_ms; see set_time() */
 	uint64_t quiesce_asked, quiesce_answered;

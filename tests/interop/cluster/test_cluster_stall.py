@@ -81,7 +81,7 @@ def test_a_slow_command_raises_suspicion_only_after_the_node_timeout():
         a_command_that_sleeps(lab)
 
 
-def test_a_quiet_node_on_kernel_sockets_sleeps_from_tick_to_tick(monkeypatch):
+def test_a_quiet_node_on_kernel_sockets_sleeps_from_tick_to_tick_until_it_has_a_replica(monkeypatch):
     """A busy machine can only lower the number of its sleeps."""
     def sleeps():
         with open(f"/proc/{pid}/task/{pid}/status", encoding="ascii") as status:
@@ -93,7 +93,11 @@ def test_a_quiet_node_on_kernel_sockets_sleeps_from_tick_to_tick(monkeypatch):
         return sleeps() - before < 50 * (time.monotonic() - began)
 
     monkeypatch.setenv("POLLIS_SHAPE", "kernel")
-    with Cluster(1, options=["--cluster-node-timeout", "15000"]) as lab:
+    with Cluster(2, options=["--cluster-node-timeout", "15000"]) as lab:
         pid = lab.processes[1].pid
         lab.form({1: (0, 16383)})
         wait_until(is_quiet_for_a_second, "the control lcore sleeps for longer than 20 ms", 20)
+        lab.replicate(1, 2)
+        wait_until(lambda: "slave" in lab.flags(1, 2), "it knows its replica", 20)
+        stays_awake = (not is_quiet_for_a_second() for _ in range(30))
+        assert any(stays_awake), "failovers need prompt turns"
