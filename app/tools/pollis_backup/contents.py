@@ -15,7 +15,7 @@ INDEX_SIZE = 9  # the bytes for each key that MEMORY USAGE leaves out
 
 
 class Value(NamedTuple):
-    size: int  # see Loader.sizes()
+    size: int  # see Loader.size()
     database: int
     key: bytes
 
@@ -44,22 +44,15 @@ class Contents:
 
 
 def count_keys(contents: Contents, loader: Loader, progress: Progress) -> None:
-    counts, memory, largest = contents.key_counts, contents.memory, contents.largest
     seen, total = 0, sum(loader.key_counts.values())
     for database in loader.key_counts:
-        for keys in loader.keys(database):
+        for slot, count, memory, size, key in loader.groups(database):
             progress.show(f"Examining {contents.file.path.name}: {seen:,} of {keys_text(total)}")
-            seen += keys.count
-            usages, start = loader.usages(keys), 0
-            sizes = loader.sizes(database, keys, usages)
-            for slot, count in collections.Counter(keys.slots()).items():  # the keys of a slot come together
-                end = start + count
-                counts[slot] += count
-                memory[slot] += sum(usages[start:end]) + INDEX_SIZE * count
-                size = max(sizes[start:end])
-                if slot not in largest or size > largest[slot].size:
-                    largest[slot] = Value(size, database, keys.names[sizes.index(size, start)])
-                start = end
+            seen += count
+            contents.key_counts[slot] += count
+            contents.memory[slot] += memory + INDEX_SIZE * count
+            if slot not in contents.largest or size > contents.largest[slot].size:
+                contents.largest[slot] = Value(size, database, key)
 
 
 def find_samples(contents: Contents, loader: Loader) -> None:

@@ -32,11 +32,14 @@ POLL_S = 0.01
 BATCH = 1000  # keys
 SENDERS = 3  # connections for MIGRATE, so that the node has work while a target answers
 DIRECTIVES = {"port": "0", "unixsocket": "socket", "save": "", "databases": "65536", "keeper-timeout": "0", "rdbcompression": "no",
-              "protected-mode": "no", "loglevel": "warning"}
+              "protected-mode": "no", "enable-debug-command": "yes", "loglevel": "warning"}
 LOCAL = argparse.Namespace(timeout=None, tls=None, user=None, password=None)
 MEASURES = struct.Struct("<QH")  # the size of a key's DUMP, and the RDB version that it needs
 # A value with less memory is not dumped for its size. Its DUMP is far below 1 MB, which every server accepts.
 SMALL_VALUE_MAX = 128 << 10
+COMPRESSED_VALUE_MAX = 8 << 10  # the same beside compressed lists, since LZF expands by less than 100
+GROUP = struct.Struct("<QQQ")  # of DEBUG SLOT-SIZES
+SLOTS_AT_ONCE = 256
 FOOTER_SIZE = 10  # of a DUMP: the version, and a checksum
 # A script has little memory, so it leaves large values to measure_large().
 MEASURING_SCRIPT = f"""
@@ -52,7 +55,8 @@ MEMORY_SHARE = 4  # several nodes may take at most this part of the available me
 
 
 class Loader:
-    def __init__(self, socket: str, cleanup: contextlib.ExitStack) -> None:
+    def __init__(self, socket: str, cleanup: contextlib.ExitStack, compress_depth: int) -> None:
+        self.small_max = COMPRESSED_VALUE_MAX if compress_depth else SMALL_VALUE_MAX
         self.link, *self.senders = (cleanup.enter_context(Link(Peer((socket,)), LOCAL)) for _ in range(1 + SENDERS))
         for link in self.link, *self.senders:
             link.address = "the temporary node"
@@ -95,17 +99,24 @@ class Loader:
             if cursor == 0:
                 return
 
+    def groups(self, database: int) -> Iterator[tuple[int, int, int, int, bytes]]:
+        """Yields groups of keys: their slot, number and memory, and the size and name of the largest."""
+        self.link.ask("SELECT", str(database))
+        for first in range(0, SLOT_COUNT, SLOTS_AT_ONCE):
+            slots = self.link.ask("DEBUG", "SLOT-SIZES", str(first), str(first + SLOTS_AT_ONCE - 1), str(self.small_max))
+            for slot, words in enumerate(slots, first):
+                for (count, memory, usage), key in zip(map(GROUP.unpack, words[::2]), words[1::2]):
+                    yield slot, count, memory, self.size(database, key, usage), key
+
     def usages(self, keys: Keys) -> list[int]:
         """Returns the memory of each key, which is 0 if it has expired."""
         replies = self.unparsed(keys.requests(["MEMORY", "USAGE"], ["SAMPLES", "0"]))
         with self.link.blamed():
             return list(map(int, replies.replace(b"$-1", b"0").replace(b":", b"").split()))
 
-    def sizes(self, database: int, keys: Keys, usages: list[int]) -> list[int]:
-        """Returns the size of each key's DUMP. For a small value, its memory is close enough."""
-        if max(usages) <= SMALL_VALUE_MAX:
-            return usages
-        return [usage if usage <= SMALL_VALUE_MAX else self.measure_large(database, key)[0] for key, usage in zip(keys.names, usages)]
+    def size(self, database: int, key: bytes, usage: int) -> int:
+        """Returns the size of the key's DUMP. For a small value, its memory is close enough."""
+        return usage if usage <= self.small_max else self.measure_large(database, key)[0]
 
     def newer_values(self, database: int) -> Iterator[tuple[bytes, int, int]]:
         """Yields each key that may need a newer RDB version than the others, with its MEASURES."""
@@ -190,14 +201,15 @@ def last_words(log: bytes, status: int) -> str:
 
 
 @contextlib.contextmanager
-def load(path: Path, progress: Progress) -> Iterator[Loader]:
+def load(path: Path, progress: Progress, compress_depth: int = 0) -> Iterator[Loader]:
     """The node's folder is removed as soon as the file is loaded, because a killed tool could not remove it later."""
     with contextlib.ExitStack() as cleanup:
         with tempfile.TemporaryDirectory(prefix="pollis-backup-") as name, tempfile.TemporaryFile() as log:
             folder, descriptor = Path(name), os.open(name, os.O_PATH)
             cleanup.callback(os.close, descriptor)
             socket = f"/proc/self/fd/{descriptor}/socket"  # the folder's own path may be too long for a socket
-            node = cleanup.enter_context(start_node(folder, place_file(path, folder), log.fileno()))
+            directives = place_file(path, folder) | {"list-compress-depth": str(compress_depth)}
+            node = cleanup.enter_context(start_node(folder, directives, log.fileno()))
             cleanup.callback(node.kill)
             while (percent := percent_loaded(socket)) is not None:
                 if node.poll() is not None:
@@ -206,7 +218,7 @@ def load(path: Path, progress: Progress) -> Iterator[Loader]:
                 progress.show(f"Loading {path.name}: {percent:.0f} %")
                 time.sleep(POLL_S)
             path.stat()  # a node starts empty if its file has vanished
-            loader = Loader(socket, cleanup)
+            loader = Loader(socket, cleanup, compress_depth)
         yield loader
 
 
@@ -217,19 +229,24 @@ class Loaders:
         self.sizes, self.progress = {file.path: file.size for file in files}, progress
         self.nodes = cleanup.enter_context(contextlib.ExitStack())
         self.loaded: dict[Path, Loader] = {}
+        self.used: dict[Path, int] = {}  # the memory of each file that has ever been loaded
+        self.compress_depth = 0
+
+    def unload(self) -> None:
+        self.nodes.close()
+        self.loaded.clear()
 
     def all_fit(self) -> bool:
-        """Estimates that from the files that are loaded. The capacity of the first node was the available memory."""
-        infos = [loader.info for loader in self.loaded.values()]
-        growth = sum(int(info["used_memory"]) for info in infos) / max(sum(self.sizes[path] for path in self.loaded), 1)
-        need = sum(size * max(growth, 1) + NODE_MEMORY for size in self.sizes.values())
-        return need * MEMORY_SHARE <= int(infos[0]["mem_capacity"])
+        """Estimates that from the files that have been loaded. The capacity of the first node was the available memory."""
+        growth = sum(self.used.values()) / max(sum(self.sizes[path] for path in self.used), 1)
+        need = sum(self.used.get(path, size * max(growth, 1)) + NODE_MEMORY for path, size in self.sizes.items())
+        return need * MEMORY_SHARE <= int(next(iter(self.loaded.values())).info["mem_capacity"])
 
     def of(self, file: RdbFile) -> Loader:
         """The result is valid until another file is asked for."""
         if file.path not in self.loaded:
             if self.loaded and not self.all_fit():
-                self.nodes.close()
-                self.loaded.clear()
-            self.loaded[file.path] = self.nodes.enter_context(load(file.path, self.progress))
+                self.unload()
+            self.loaded[file.path] = self.nodes.enter_context(load(file.path, self.progress, self.compress_depth))
+            self.used[file.path] = int(self.loaded[file.path].info["used_memory"])
         return self.loaded[file.path]

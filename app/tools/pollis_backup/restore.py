@@ -13,7 +13,6 @@ import argparse
 import collections
 import contextlib
 import itertools
-import operator
 from collections.abc import Iterator
 
 from pollis_backup.contents import Contents, examine_all
@@ -146,9 +145,8 @@ class Restore:
                 self.progress.show(f"Restoring {label}: {seen:,} of {keys_text(total)}")
                 for target, batch in self.batches(file, keys, database).items():
                     if target in self.guarded:
-                        usages = loader.usages(batch)
-                        needs = map(operator.add, usages, loader.sizes(database, batch, usages))
-                        sender.send_without_evicting(target, batch.names, dict(zip(batch.names, needs)))
+                        needs = {key: usage + loader.size(database, key, usage) for key, usage in zip(batch.names, loader.usages(batch))}
+                        sender.send_without_evicting(target, batch.names, needs)
                     else:
                         sender.send(target, batch)
                 seen += keys.count
@@ -229,6 +227,10 @@ def restore(args: argparse.Namespace, progress: Progress) -> str:
         backup = examine_all(files, loaders, progress)
         shards = find_owners(seed, args)
         targets = [Target(shard, args, cleanup) for shard in shards]
+        if any(any(target.memory_objections(backup)) for target in targets) and (depth := min(map(Target.compress_depth, targets))):
+            loaders.unload()  # their lists need less memory than was measured
+            loaders.compress_depth = depth
+            backup = examine_all(files, loaders, progress)
         try_everything(backup, targets, args)
         job = Restore(targets, loaders, args)
         try:

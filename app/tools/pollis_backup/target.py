@@ -157,6 +157,12 @@ class Target:
             total += sum(contents.memory[keys[key]] for key in keys.keys() - self.missing(database, list(keys)))
         return total
 
+    def compress_depth(self) -> int:
+        """Returns its list-compress-depth, or 0 if the user may not read that."""
+        with self.connect() as link, link.blamed():
+            reply = link.client.ask("CONFIG", "GET", "list-compress-depth")
+        return int(reply[1]) if isinstance(reply, list) and reply else 0
+
     def memory_objections(self, backup: list[Contents]) -> Iterator[str]:
         if not (limit := memory_limit(self.info)):
             return

@@ -149,6 +149,15 @@ def test_a_lack_of_memory_is_found(lab):
         assert "Restored 1,600 keys" in tool("restore", option, lab.endpoint(1), "backup")
 
 
+def test_lists_that_fit_only_compressed_are_restored():
+    saved(*(["RPUSH", f"jobs:{n}", *[b"job " * 100] * 500] for n in range(60)))
+    with standalone() as (server, address, endpoint):
+        server.config_set("maxmemory", server.info()["used_memory"] + (6 << 20))
+        assert "needs about" in refused([address], "--flush", endpoint, "backup")
+        server.config_set("list-compress-depth", 1)
+        assert "Restored 60 keys" in tool("restore", "--flush", endpoint, "backup")
+
+
 @pytest.mark.parametrize("option", ["--flush", "--merge"])
 def test_a_value_that_fits_only_without_its_request_is_refused(option):
     value = random.Random(1).randbytes(12 << 20)

@@ -15,6 +15,7 @@
 #include <string.h>
 
 #include "app/db/cmd/admin/debug_restart.h"
+#include "app/db/cmd/admin/key_sizes.h"
 #include "app/db/cmd/command.h"
 #include "app/db/cmd/values/rdb_value.h"
 #include "app/db/cmd/values/stream_words.h"
@@ -634,6 +635,8 @@ static const char *const help_lines[] = {
 	"    Lets scripts call commands that are denied to them.",
 	"SLEEP <seconds>",
 	"    Stops this connection's data lcore.",
+	"SLOT-SIZES <first> <last> <large>",
+	"    Sums up the memory of the keys in these slots, for pollis-backup.",
 };
 
 static void
@@ -672,6 +675,8 @@ cmd_debug(struct server *server, struct call *call, struct resp_writer *w)
 		debug_digest(server, call, w);
 	} else if (span_is(call->argv[1], "digest-value")) {
 		debug_digest_value(server, call, w);
+	} else if (span_is(call->argv[1], "slot-sizes") && call->argc == 5) {
+		debug_slot_sizes(server, call, w);
 	} else if (span_is(call->argv[1], "reload")) {
 		debug_reload(server, call, w);
 	} else if (span_is(call->argv[1], "loadaof") && call->argc == 2) {

@@ -1,6 +1,7 @@
 /* app/db/cmd/admin/cmd_memory.c - MEMORY: how much a key takes, and how much the node takes. */
 #include <stdio.h>
 
+#include "app/db/cmd/admin/key_sizes.h"
 #include "app/db/cmd/admin/memory_doctor.h"
 #include "app/db/cmd/admin/memory_report.h"
 #include "app/db/cmd/command.h"
@@ -27,11 +28,9 @@ take_samples(struct call *call, int64_t *samples, struct resp_writer *w)
 	return true;
 }
 
-/* Counts what the entry and its value take from the allocator, and its place in a bucket. */
 static void
 memory_usage(struct server *server, struct call *call, struct resp_writer *w)
 {
-	const struct allocator *a = server->data;
 	int64_t samples = SAMPLES_DEFAULT;
 	if (!take_samples(call, &samples, w))
 		return;
@@ -40,14 +39,7 @@ memory_usage(struct server *server, struct call *call, struct resp_writer *w)
 		resp_null(w);
 		return;
 	}
-	const struct blob *blob = entry_blob(e);
-	const struct collection *c = entry_collection(e);
-	size_t used = a->usable(a, entry_size_of(e)) + sizeof(e);
-	if (blob != NULL)
-		used += a->usable(a, blob_size(blob));
-	if (c != NULL)
-		used += collection_memory(a, c, (uint64_t)samples);
-	resp_integer(w, (int64_t)used);
+	resp_integer(w, (int64_t)entry_memory(server->data, e, (uint64_t)samples));
 }
 
 static void
