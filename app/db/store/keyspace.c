@@ -31,6 +31,7 @@
 #include "proto/base/compiler.h"
 #include "proto/base/copy.h"
 #include "proto/base/crc16.h"
+#include "proto/base/prefetch.h"
 
 #define LOAD       5u   /* entries per bucket before one is split; scripts/bench memory */
 #define ARRAY_STEP 4u   /* the first array grows by so many buckets */
@@ -144,6 +145,8 @@ split_bucket(struct keyspace *ks, struct table *t)
 	old->count = young->count = 0;
 	for (;;) {
 		chain = next_in_chain(&copy);
+		for (unsigned i = 0; i < entries_in(&copy); i++)
+			prefetch_line(entry_at(&copy, i));
 		for (unsigned i = 0; i < entries_in(&copy); i++) {
 			uint64_t hash = hash_of(ks, entry_at(&copy, i));
 			bool added = bucket_add(ks, hash & bit ? young : old, copy.at[i],
