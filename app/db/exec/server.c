@@ -12,6 +12,7 @@
 #include "app/db/exec/stats/hot_keys.h"
 #include "app/db/exec/stats/slot_stats.h"
 #include "app/db/store/slot_table.h"
+#include "app/db/store/tree_compress.h"
 #include "proto/base/compiler.h"
 
 static void
@@ -54,7 +55,9 @@ server_config_changed(struct server *server, unsigned steps)
 		.zset_entries_max = config->zset_max_listpack_entries,
 		.zset_value_max = length_limit(config->zset_max_listpack_value),
 		.intset_entries_max = config->set_max_intset_entries,
-		.list_compress_depth = config->list_compress_depth,
+		.list_compress_depth = config->list_compress_depth < COMPRESS_DEPTH_MAX
+					       ? config->list_compress_depth
+					       : COMPRESS_DEPTH_MAX,
 		.stream_node_bytes = config->stream_node_max_bytes,
 		.stream_node_entries = config->stream_node_max_entries,
 		.idmp_duration_s = config->stream_idmp_duration,

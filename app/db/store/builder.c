@@ -235,13 +235,13 @@ static bool
 has_old_member(const struct builder *b)
 {
 	const struct staging *s = &b->batch;
+	struct tree_hint hints[TREE_GROUP_MAX];
 	struct zset_place place;
 	for (uint32_t i = 0; i < s->count; i++) {
-		if (i + PREFETCHED_AHEAD < s->count)
-			label_prefetch(&b->c->index->entries, s->items[i + PREFETCHED_AHEAD].hash,
-				       true);
+		const struct tree_hint *hint =
+			label_hint_staged(&b->c->index->entries, s, i, hints, false);
 		place.key = s->items[i].hash;
-		if (zset_index_find(b->c, staging_item(s, &s->items[i]).name, &place))
+		if (zset_index_find(b->c, staging_item(s, &s->items[i]).name, hint, &place))
 			return true;
 	}
 	return false;

@@ -121,12 +121,10 @@ copy_by_hash(struct allocator *a, const struct collection_rules *rules, const st
 }
 
 bool
-collection_reshape(struct allocator *a, const struct collection_rules *rules, struct tree *t,
+collection_copy_as(struct allocator *a, const struct collection_rules *rules, struct tree *t,
 		   struct shape shape)
 {
 	struct tree to = tree_empty(shape);
-	if (shape_equal(shape, t->shape))
-		return true;
 	bool copied =
 		shape_is_by_hash(shape) ? copy_by_hash(a, rules, t, &to) : copy_in_order(a, t, &to);
 	tree_release(a, copied ? t : &to);

@@ -37,8 +37,16 @@ shape_equal(struct shape a, struct shape b)
 
 /* Stores the same items in another form. Used for small collections only, and for intsets up to the
  * size that their directive allows. Returns false if there is no memory. */
-bool collection_reshape(struct allocator *a, const struct collection_rules *rules, struct tree *t,
+bool collection_copy_as(struct allocator *a, const struct collection_rules *rules, struct tree *t,
 			struct shape shape);
+
+/* Does so unless they have that form already. */
+static inline bool
+collection_reshape(struct allocator *a, const struct collection_rules *rules, struct tree *t,
+		   struct shape shape)
+{
+	return shape_equal(shape, t->shape) || collection_copy_as(a, rules, t, shape);
+}
 
 /* Frees all but the collection's own allocation. */
 void collection_release_parts(struct allocator *a, struct collection *c);

@@ -29,7 +29,7 @@ embedded_size(const struct collection *c)
 {
 	const struct tree_node *root = c->type == VALUE_ZSET ? c->scores.root : c->items.root;
 	if (root == NULL || root->level > 0 || leaf_packed_size(root) > EMBEDDED_LEAF_MAX ||
-	    root->had_blobs || root->form == LEAF_COMPRESSED || c->timed ||
+	    leaf_has_blobs(root) || root->form == LEAF_COMPRESSED || c->timed ||
 	    c->type == VALUE_STREAM || (c->type == VALUE_ZSET && c->index != NULL))
 		return 0;
 	return EMBEDDED_HEAD_SIZE + leaf_packed_size(root) - sizeof(*root);

@@ -45,10 +45,28 @@ label_has_hash(const struct tree_cursor *at, uint32_t hash)
 	return !tree_at_end(at) && label_hash_at(at) == hash;
 }
 
+/* Returns false if the next item has another hash than the cursor's. */
+static inline bool
+label_may_have_twin(const struct tree_cursor *at)
+{
+	const uint8_t *next = label_place(at) + leaf_place_size(labels_by_hash);
+	return at->at[0].index + 1u == at->at[0].node->count ||
+	       label_place_hash(next) == label_hash_at(at);
+}
+
 /* Sets the cursor to the first item with at least this hash, or to the end. */
 void label_seek(const struct tree *t, uint32_t hash, struct tree_cursor *at);
-/* Prefetches what a search for this hash reads, or what an edit there writes. */
-void label_prefetch(const struct tree *t, uint32_t hash, bool writes);
+/* As tree_prefetch_group() for searches, and tree_find_hinted(). */
+void label_prefetch_group(const struct tree *t, struct tree_hint *hints, unsigned count);
+void label_seek_hinted(const struct tree *t, const struct tree_hint *hint, struct tree_cursor *at);
+/* Prefetches what an edit at this hint moves. That of a whole group would fill the processor's
+ * queue, and stop it. So call this LABELS_AHEAD edits before. */
+constexpr unsigned LABELS_AHEAD = 2;
+void label_prefetch_edit(const struct tree *t, const struct tree_hint *hint);
+/* As lookahead_hint(), for each item of a batch in turn. */
+const struct tree_hint *label_hint_staged(const struct tree *t, const struct staging *s,
+					  uint32_t nth, struct tree_hint hints[TREE_GROUP_MAX],
+					  bool writes);
 /* Inserts before the cursor, which is from label_seek() or behind a twin. Returns false if there is
  * no memory. */
 bool label_insert(struct allocator *a, struct tree *t, struct tree_cursor *at, uint32_t hash,

@@ -6,6 +6,7 @@
 
 #include <string.h>
 
+#include "app/db/store/key_search.h"
 #include "app/db/store/order.h"
 #include "proto/base/assert.h"
 #include "proto/base/bytes.h"
@@ -57,6 +58,13 @@ name_compare(struct span a, struct span b)
 }
 
 /* ---- sizes ---- */
+
+static_assert(LEAF_BLOB % 8 + 1 == sizeof(struct blob *) && LEAF_NUMBER % 8 == 0);
+#define SIZE_OF(n)  ((n) <= ITEM_INLINE_MAX ? (n) : (n) % 8 + 1)
+#define SIZES_4(n)  SIZE_OF(n), SIZE_OF((n) + 1), SIZE_OF((n) + 2), SIZE_OF((n) + 3)
+#define SIZES_16(n) SIZES_4(n), SIZES_4((n) + 4), SIZES_4((n) + 8), SIZES_4((n) + 12)
+#define SIZES_64(n) SIZES_16(n), SIZES_16((n) + 16), SIZES_16((n) + 32), SIZES_16((n) + 48)
+const uint8_t leaf_text_sizes[] = {SIZES_64(0u), SIZES_64(64u), SIZES_64(128u), SIZES_64(192u)};
 
 /* A text as a leaf stores it. */
 struct stored {
@@ -360,11 +368,22 @@ prefetch_blob(const struct blob *blob, struct span text)
 			text.at + (text.len < BLOB_PREFETCH_MAX ? text.len : BLOB_PREFETCH_MAX));
 }
 
+/* Prefetches the texts between those of two items, which are mostly those of the items between. */
+static void
+prefetch_wide(const struct tree_node *leaf, unsigned one, unsigned other)
+{
+	const uint8_t *a = texts_at(leaf, leaf_lengths_at(leaf, one), 0);
+	const uint8_t *b = texts_at(leaf, leaf_lengths_at(leaf, other), 0);
+	prefetch_to_read(a < b ? a : b, (a < b ? b : a) + 1);
+}
+
 void
 leaf_items(const struct tree_node *leaf, unsigned from, size_t skip, unsigned count, bool backwards,
 	   struct item_run *run)
 {
 	struct item *out = run->items;
+	if (leaf_max(leaf->shape) == LEAF_WIDE_MAX)
+		prefetch_wide(leaf, from, backwards ? from + 1 - count : from + count - 1);
 	for (unsigned i = 0;;) {
 		out[i] = item_at(leaf, from, skip, &run->digits[i]);
 		if (++i == count)
@@ -489,15 +508,17 @@ compare_at(const struct tree_node *leaf, struct shape shape, unsigned index, uin
 	return name_compare(text, name);
 }
 
+/* Searches the items [from, to). It begins with the one at guess and its neighbour, if that is
+ * among them. */
 static ALWAYS_INLINE unsigned
-search_as(const struct tree_node *leaf, struct shape shape, uint64_t key, struct span name,
-	  bool *found)
+search_as(const struct tree_node *leaf, struct shape shape, unsigned from, unsigned to,
+	  unsigned guess, uint64_t key, struct span name, bool *found)
 {
 	struct known_skip known = {};
-	unsigned from = 0, to = leaf->count;
+	unsigned guesses = guess - from < to - from ? 2 : 0;
 	*found = false;
 	while (from < to) {
-		unsigned middle = (from + to) / 2;
+		unsigned middle = guesses > 0 ? guess : (from + to) / 2;
 		int order = compare_at(leaf, shape, middle, key, name, &known);
 		if (order == 0) {
 			*found = true;
@@ -505,19 +526,27 @@ search_as(const struct tree_node *leaf, struct shape shape, uint64_t key, struct
 		}
 		from = order < 0 ? middle + 1 : from;
 		to = order < 0 ? to : middle;
+		guesses -= guesses > 0;
+		guess = order < 0 ? from : to - 1;
 	}
 	return from;
 }
 
 unsigned
-leaf_search(const struct tree_node *leaf, uint64_t key, struct span name, bool *found)
+leaf_search(const struct tree_node *leaf, unsigned guess, uint64_t key, struct span name,
+	    bool *found)
 {
 	const struct shape shape = leaf->shape;
-	if (shape.key_size == sizeof(key) && shape.key_form == KEY_PLAIN) /* a key is one load */
-		return search_as(
-			leaf, (struct shape){.key_size = sizeof(key), .scattered = shape.scattered},
-			key, name, found);
-	return search_as(leaf, shape, key, name, found);
+	const struct shape plain = {.key_size = sizeof(key), .scattered = shape.scattered};
+	unsigned from = 0, to = leaf->count;
+	if (shape.key_size != sizeof(key) || shape.key_form != KEY_PLAIN || to == 0)
+		return search_as(leaf, shape, from, to, LEAF_NO_GUESS, key, name, found);
+	if (guess == LEAF_NO_GUESS) { /* mostly, at most one item has this key */
+		from = keys_below(leaf->bytes, leaf->place_size, to, key);
+		if (from + 1 < to && load_le64(place_at(leaf, from + 1)) != key)
+			to = from + 1;
+	}
+	return search_as(leaf, plain, from, to, guess, key, name, found);
 }
 
 unsigned
@@ -726,6 +755,7 @@ leaf_remove(struct tree_node *leaf, unsigned index, size_t skip, unsigned count)
 	leaf->low = (uint16_t)(leaf->low + freed);
 	leaf->live = (uint16_t)(leaf->live - texts);
 	leaf->count = (uint16_t)(leaf->count - count);
+	leaf->is_incompressible = false;
 	memmove(place_at(leaf, index), place_at(leaf, index + count),
 		(leaf->count - index) * (size_t)leaf->place_size);
 	if (leaf->count == 0)
@@ -831,6 +861,16 @@ leaf_walk(const struct tree_node *leaf, struct leaf_walk *w)
 	w->item = leaf_item(leaf, w->next, w->skip, &w->digits);
 	w->skip += leaf_own_size(leaf, w->next++);
 	return true;
+}
+
+bool
+leaf_finds_blob(const struct tree_node *leaf)
+{
+	for (unsigned i = 0; i < leaf->count; i++)
+		if (memchr(leaf_lengths_at(leaf, i), LEAF_BLOB, leaf_lengths(leaf->shape)) !=
+		    nullptr)
+			return true;
+	return false;
 }
 
 void

@@ -41,6 +41,7 @@
 #define LEAF_RUN_MAX    16u  /* items that leaf_items() returns at once */
 #define LEAF_TEXTS_MAX  128u /* the same for leaf_texts() */
 #define LEAF_ITEMS_MIN  7u
+#define LEAF_NO_GUESS   UINT16_MAX
 #define ITEM_INLINE_MAX 239u  /* longer names and values are stored in blobs */
 #define ITEM_LONG_MAX   4080u /* the same for the elements of a list */
 #define LEAF_NUMBER     240u
@@ -147,7 +148,7 @@ struct tree_node {
 	uint16_t live;      /* of a leaf: bytes of texts, without holes */
 	bool had_blobs : 1; /* of a leaf; false: no text was ever a blob */
 	bool had_numbers : 1;
-	bool is_incompressible : 1; /* it has been tried */
+	bool is_incompressible : 1; /* it has been tried since the last removal */
 	uint8_t form : 2;           /* enum leaf_form */
 	uint8_t place_size;
 	uint8_t bytes[];
@@ -216,12 +217,13 @@ leaf_lengths_at(const struct tree_node *leaf, unsigned index)
 	return leaf->bytes + (index + (size_t)1) * leaf->place_size - leaf_lengths(leaf->shape);
 }
 
+extern const uint8_t leaf_text_sizes[UINT8_MAX + 1];
+
 /* Returns the bytes that a text with this length byte takes, unless that is LEAF_LONG. */
 static inline size_t
 leaf_text_size(uint8_t length)
 {
-	static_assert(LEAF_BLOB % 8 + 1 == sizeof(struct blob *) && LEAF_NUMBER % 8 == 0);
-	return length <= ITEM_INLINE_MAX ? length : length % 8u + 1;
+	return leaf_text_sizes[length];
 }
 
 /* Does the same for all texts of an item. */
@@ -299,8 +301,10 @@ void leaf_keys(const struct tree_node *leaf, unsigned from, unsigned count, uint
  * index. */
 unsigned leaf_prefetch_near(const struct tree_node *leaf, unsigned index, uint32_t key,
 			    bool writes);
-/* Returns the first index whose item is not below key and name. *found says whether it is equal. */
-unsigned leaf_search(const struct tree_node *leaf, uint64_t key, struct span name, bool *found);
+/* Returns the first index whose item is not below key and name. *found says whether it is equal.
+ * guess is the likely result, or LEAF_NO_GUESS. */
+unsigned leaf_search(const struct tree_node *leaf, unsigned guess, uint64_t key, struct span name,
+		     bool *found);
 /* Does the same by a walk from this index, which is faster if the result is near it. */
 unsigned leaf_search_near(const struct tree_node *leaf, unsigned index, uint64_t key,
 			  struct span name, bool *found);
@@ -324,6 +328,12 @@ struct leaf_walk {
 	struct digits digits;
 };
 bool leaf_walk(const struct tree_node *leaf, struct leaf_walk *w);
+bool leaf_finds_blob(const struct tree_node *leaf);
+static inline bool
+leaf_has_blobs(const struct tree_node *leaf)
+{
+	return leaf->had_blobs && leaf_finds_blob(leaf);
+}
 /* Adds a reference to each blob of the leaf's items. */
 void leaf_ref_blobs(const struct tree_node *leaf);
 /* Drops a reference to each of them, and returns how many there were. */

@@ -2,7 +2,6 @@
 #include "app/db/store/lookahead.h"
 
 #include "app/db/store/collection_forms.h"
-#include "app/db/store/label_tree.h"
 #include "app/db/store/zset_index.h"
 
 void
@@ -19,8 +18,9 @@ lookahead_prefetch(struct lookahead *l, const struct collection_rules *rules,
 	for (unsigned i = 0; i < count; i++)
 		l->hints[i] = (struct tree_hint){
 			.key = name_key(rules, l->names[(size_t)(first + i) * l->stride])};
-	for (unsigned i = 0; is_zset && i < count; i++)
-		label_prefetch(t, l->hints[i].key, l->writes);
-	if (!is_zset)
+	if (is_zset)
+		zset_index_prefetch(c, l->hints, l->names + (size_t)first * l->stride, l->stride,
+				    count);
+	else
 		tree_prefetch_group(t, l->hints, count, l->writes);
 }

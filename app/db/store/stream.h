@@ -41,8 +41,9 @@ struct stream_value {
 	struct stream_id max_deleted; /* the greatest ID that XDEL has removed */
 	struct tree groups, consumers, consumer_names, pending, owned, by_time;
 	uint32_t next_number; /* of a group or consumer; none is used twice */
-	uint64_t unindexed;   /* pending entries that by_time has dropped (stream_group.h) */
-	uint64_t released;    /* pending entries of all groups that XNACK has released */
+	tree_trail pending_trail, owned_trail;
+	uint64_t unindexed; /* pending entries that by_time has dropped (stream_group.h) */
+	uint64_t released;  /* pending entries of all groups that XNACK has released */
 	struct stream_idmp idmp;
 };
 

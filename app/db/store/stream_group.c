@@ -95,6 +95,15 @@ find_id(const struct tree *t, uint32_t number, struct stream_id id, struct tree_
 	return tree_find(t, id_key(number, id), id_name(id, name), at);
 }
 
+/* Commands mostly go from one pending entry to the next. Only edits keep the new trail. */
+static bool
+find_next_id(const struct tree *t, tree_trail *trail, uint32_t number, struct stream_id id,
+	     struct tree_cursor *at)
+{
+	uint8_t name[ID_NAME_MAX];
+	return tree_find_by_trail(t, trail, id_key(number, id), id_name(id, name), at);
+}
+
 struct stream_id
 owned_of(const struct item *item)
 {
@@ -564,7 +573,7 @@ pending_find(const struct stream_value *s, const struct stream_group *g, struct 
 	     struct stream_pending *p)
 {
 	struct tree_cursor at;
-	if (!find_id(&s->pending, g->number, id, &at))
+	if (!find_next_id(&s->pending, &(tree_trail){s->pending_trail}, g->number, id, &at))
 		return false;
 	struct item item = tree_item(&at);
 	*p = pending_of(&item);
@@ -576,7 +585,7 @@ pending_find_from(const struct stream_value *s, const struct stream_group *g, st
 		  struct stream_pending *p)
 {
 	struct tree_cursor at;
-	find_id(&s->pending, g->number, from, &at);
+	find_next_id(&s->pending, &(tree_trail){s->pending_trail}, g->number, from, &at);
 	if (tree_at_end(&at))
 		return false;
 	struct item item = tree_item(&at);
@@ -592,7 +601,7 @@ insert_owned(struct allocator *a, struct stream_value *s, uint32_t consumer, str
 	struct tree_cursor at;
 	uint8_t name[ID_NAME_MAX];
 	struct item item = {.key = id_key(consumer, id), .name = id_name(id, name)};
-	bool there = tree_find(&s->owned, item.key, item.name, &at);
+	bool there = tree_find_by_trail(&s->owned, &s->owned_trail, item.key, item.name, &at);
 	ASSERT(!there);
 	return tree_insert(a, &s->owned, &at, &item);
 }
@@ -618,7 +627,7 @@ pending_put(struct allocator *a, struct stream_value *s, const struct stream_gro
 	struct item item = {.key = id_key(g->number, p->id),
 			    .name = id_name(p->id, name),
 			    .value = RECORD(&record)};
-	if (!tree_find(&s->pending, item.key, item.name, &at)) {
+	if (!tree_find_by_trail(&s->pending, &s->pending_trail, item.key, item.name, &at)) {
 		if (!insert_owned(a, s, p->consumer, p->id))
 			return false;
 		if (tree_insert(a, &s->pending, &at, &item)) {
@@ -635,7 +644,7 @@ pending_put(struct allocator *a, struct stream_value *s, const struct stream_gro
 	if (!tree_own(a, &s->pending, &at))
 		return false;
 	if (owner != p->consumer) {
-		find_id(&s->owned, owner, p->id, &old);
+		find_next_id(&s->owned, &s->owned_trail, owner, p->id, &old);
 		struct item owned = {.key = id_key(p->consumer, p->id), .name = item.name};
 		if (!tree_own(a, &s->owned, &old) || !tree_set_key(a, &s->owned, &old, &owned))
 			return false;
@@ -658,7 +667,7 @@ pending_load(struct allocator *a, struct stream_value *s, const struct stream_gr
 	struct item item = {.key = id_key(g->number, p->id),
 			    .name = id_name(p->id, name),
 			    .value = RECORD(&record)};
-	if (tree_find(&s->pending, item.key, item.name, &at))
+	if (tree_find_by_trail(&s->pending, &s->pending_trail, item.key, item.name, &at))
 		return PUT_OLD;
 	return tree_insert(a, &s->pending, &at, &item) ? PUT_NEW : PUT_FULL;
 }
@@ -669,7 +678,7 @@ pending_assign(struct allocator *a, struct stream_value *s, const struct stream_
 {
 	struct pending_record record;
 	struct tree_cursor at;
-	if (!find_id(&s->pending, g->number, id, &at))
+	if (!find_next_id(&s->pending, &s->pending_trail, g->number, id, &at))
 		return PUT_OLD;
 	memcpy(&record, tree_item(&at).value.at, sizeof(record));
 	if (record.consumer != NO_CONSUMER)
@@ -686,12 +695,12 @@ pending_remove(struct allocator *a, struct stream_value *s, const struct stream_
 	       struct stream_id id)
 {
 	struct tree_cursor at, owned;
-	if (!find_id(&s->pending, g->number, id, &at))
+	if (!find_next_id(&s->pending, &s->pending_trail, g->number, id, &at))
 		return PUT_NEW;
 	struct item item = tree_item(&at);
 	const struct stream_pending before = pending_of(&item);
 	uint32_t owner = before.consumer;
-	find_id(&s->owned, owner, id, &owned);
+	find_next_id(&s->owned, &s->owned_trail, owner, id, &owned);
 	if (!tree_own(a, &s->owned, &owned) || !tree_remove(a, &s->pending, &at))
 		return PUT_FULL;
 	bool removed = tree_remove(a, &s->owned, &owned);

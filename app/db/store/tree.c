@@ -57,7 +57,8 @@ items_of(const struct tree_node *n)
 static struct child
 child_of(struct tree_node *n)
 {
-	return (struct child){.node = n, .key = first_key(n), .items = items_of(n)};
+	return (struct child){
+		.node = n, .key = first_key(n), .prefix = first_prefix(n), .items = items_of(n)};
 }
 
 static inline void
@@ -208,9 +209,8 @@ resize_leaf(struct allocator *a, struct tree *t, struct tree_cursor *c, struct s
 	return true;
 }
 
-/* Moves the leaf to a smaller allocation, if one has room for its items and memory is free. */
-static NOINLINE void
-fit_leaf(struct allocator *a, struct tree *t, struct tree_cursor *c)
+NOINLINE void
+tree_fit_leaf(struct allocator *a, struct tree *t, struct tree_cursor *c)
 {
 	struct shape shape = leaf_least_shape(c->at[0].node);
 	size_t size = leaf_packed_size_as(c->at[0].node, shape);
@@ -257,14 +257,17 @@ tree_replace_leaf(struct allocator *a, struct tree *t, struct tree_cursor *c,
 	return true;
 }
 
-/* Updates the nodes above a leaf that has gained or lost so many items. */
+/* Updates the nodes above a leaf that has gained or lost so many items, from this index on. */
 static void
-count_above(const struct tree_cursor *c, int change)
+count_above(const struct tree_cursor *c, unsigned index, int change)
 {
 	for (unsigned level = 1; level < c->levels; level++) {
 		struct child *child = &children(c->at[level].node)[c->at[level].index];
 		child->items += (uint64_t)change;
+		if (index > 0)
+			continue;
 		child->key = first_key(c->at[level - 1].node);
+		child->prefix = first_prefix(c->at[level - 1].node);
 	}
 }
 
@@ -359,7 +362,7 @@ begin_leaf(struct allocator *a, struct tree *t, struct tree_cursor *c, const str
 	if (n == NULL)
 		return false;
 	if (shape_is_of_list(shape) && leaf_free(c->at[0].node) >= LEAF_MAX / 8)
-		fit_leaf(a, t, c);
+		tree_fit_leaf(a, t, c);
 	if (c->at[0].index > 0)
 		c->at[1].index++;
 	insert_child(parent, c->at[1].index, n);
@@ -478,7 +481,7 @@ insert_placed(struct allocator *a, struct tree *t, struct tree_cursor *c, const 
 	    (!has_room(c->at[0].node, item) && !make_room(a, t, c, item)))
 		return false;
 	leaf_insert(c->at[0].node, c->at[0].index, c->skip, item);
-	count_above(c, 1);
+	count_above(c, c->at[0].index, 1);
 	t->count++;
 	return true;
 }
@@ -577,24 +580,22 @@ remove_child(struct tree_node *parent, unsigned index)
 	parent->count--;
 }
 
-/* Joins the small node at this level with a neighbour, if both fit. */
-static void
-join(struct allocator *a, const struct tree_cursor *c, unsigned level)
+/* Joins a child with the next one, if both exist and fit. */
+static bool
+join(struct allocator *a, struct tree_node *parent, unsigned index)
 {
-	struct tree_node *parent = c->at[level + 1].node;
-	unsigned index = c->at[level + 1].index;
-	if (parent->count < 2)
-		return;
-	index -= index + 1 == parent->count;
+	if (index + 1 >= parent->count)
+		return false;
 	struct tree_node *left = children(parent)[index].node,
 			 *right = children(parent)[index + 1].node;
 	struct tree_node *n = joined(a, left, right);
 	if (n == NULL)
-		return;
+		return false;
 	leave(a, left);
 	leave(a, right);
 	children(parent)[index] = child_of(n);
 	remove_child(parent, index + 1);
+	return true;
 }
 
 /* Removes roots with a single child, or without any. */
@@ -628,14 +629,15 @@ shrink_path(struct allocator *a, struct tree *t, const struct tree_cursor *c)
 {
 	for (unsigned level = 0; level + 1 < c->levels; level++) {
 		struct tree_node *n = c->at[level].node, *parent = c->at[level + 1].node;
+		unsigned index = c->at[level + 1].index;
 		if (n->count == 0) {
 			a->release(a, n, n->size);
-			remove_child(parent, c->at[level + 1].index);
+			remove_child(parent, index);
 			continue;
 		}
-		children(parent)[c->at[level + 1].index] = child_of(n);
-		if (is_small(n))
-			join(a, c, level);
+		children(parent)[index] = child_of(n);
+		if (is_small(n) && !join(a, parent, index) && index > 0)
+			join(a, parent, index - 1);
 	}
 	lower_root(a, t);
 }
@@ -669,9 +671,9 @@ tree_remove_run(struct allocator *a, struct tree *t, struct tree_cursor *c, unsi
 		stand_at(c, c->at[0].node, c->at[0].index + 1 - count);
 	cut_leaf(a, c->at[0].node, c->at[0].index, c->skip, count);
 	t->count = (t->count - count) & TREE_COUNT_MAX;
-	count_above(c, -(int)count);
+	count_above(c, c->at[0].index, -(int)count);
 	if (is_worth_fitting(c))
-		fit_leaf(a, t, c);
+		tree_fit_leaf(a, t, c);
 	if (has_small(c)) {
 		uint64_t rank = tree_rank(c);
 		shrink_path(a, t, c);
@@ -784,7 +786,7 @@ move_in_leaf(struct allocator *a, const struct tree_cursor *c, unsigned index, s
 	cut_leaf(a, leaf, c->at[0].index, c->skip, 1);
 	index -= index > c->at[0].index;
 	leaf_insert(leaf, index, leaf_skip(leaf, index), &item);
-	count_above(c, 0);
+	count_above(c, 0, 0);
 	return true;
 }
 

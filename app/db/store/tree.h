@@ -2,7 +2,7 @@
  * sorted sets are made of.
  *
  *              node (level 1)             per child: its address, how many items it holds, the
- *                                         least key
+ *                                         least key and the start of its name
  *             /      |       \
  *         leaf    leaf    leaf         leaf.h
  *
@@ -54,6 +54,10 @@ struct tree_hint {
 	uint8_t child[TREE_LEVELS_MAX]; /* by level */
 };
 
+/* Where a search has ended, in few bits. The next one only looks there first, so any value is
+ * valid, also after edits. */
+typedef uint32_t tree_trail;
+
 static inline struct tree
 tree_empty(struct shape shape)
 {
@@ -75,9 +79,19 @@ void tree_seek_all(const struct tree *t, const uint64_t *ranks, unsigned count,
 		   struct tree_cursor *out);
 /* Sets the cursor to the first item that is not below key and name. Returns whether it is equal. */
 bool tree_find(const struct tree *t, uint64_t key, struct span name, struct tree_cursor *c);
+/* Does the same, and updates the trail. It is faster if the result is in the same leaf as before.
+ * The tree must not be ordered by hash. */
+bool tree_find_by_trail(const struct tree *t, tree_trail *trail, uint64_t key, struct span name,
+			struct tree_cursor *c);
 /* Does the same for a cursor that tree_seek() or an earlier search has set. It is faster if the
  * result is a few items further on. */
 bool tree_find_near(const struct tree *t, uint64_t key, struct span name, struct tree_cursor *c);
+/* Prefetches the next leaf in this direction, if so many items from the cursor on reach it. */
+void tree_prefetch_beyond(const struct tree *t, const struct tree_cursor *c, uint64_t items,
+			  bool backwards);
+/* Prefetches the lowest nodes for at most TREE_GROUP_MAX searches by the keys and names of these items.
+ * The tree must have several leaves, and not be ordered by hash. */
+void tree_prefetch_finds(const struct tree *t, const struct item *wanted, unsigned count);
 /* Prefetches what an insertion with this key reads. The tree must be ordered by hash. */
 void tree_prefetch_insert(const struct tree *t, uint64_t key);
 /* Completes at most TREE_GROUP_MAX hints, which have only their keys, and prefetches what searches

@@ -53,6 +53,7 @@ check_node(const struct tree_node *n, struct shape shape)
 		ASSERT(child->node->level + 1 == n->level);
 		ASSERT(check_node(child->node, shape) == child->items);
 		ASSERT(first_key(child->node) == child->key);
+		ASSERT(first_prefix(child->node) == child->prefix);
 		ASSERT(i == 0 || children(n)[i - 1].key <= child->key);
 		items += child->items;
 	}

@@ -45,6 +45,8 @@ compress(const struct tree_node *leaf, struct leaf_buffer *out)
 	struct leaf_buffer buffer;
 	struct shape shape = leaf_least_shape(leaf);
 	size_t size = leaf_packed_size_as(leaf, shape);
+	if (size - size / SAVED_SHARE <= HEADER_SIZE)
+		return NULL;
 	struct tree_node *plain = leaf_init(&buffer, shape, size), *n = leaf_init(out, wide, 0);
 	leaf_append(plain, leaf, 0, leaf->count);
 	unsigned len = lzf_pack(plain->bytes, (unsigned)(size - sizeof(*plain)), n->bytes + 1,
@@ -92,14 +94,16 @@ compress_at(struct allocator *a, struct tree *t, struct tree_cursor *c)
 {
 	struct leaf_buffer buffer;
 	const struct tree_node *leaf = c->at[0].node;
-	if (leaf->form != LEAF_PLAIN || leaf->is_incompressible || leaf->had_blobs ||
-	    leaf_packed_size(leaf) < PLAIN_MIN)
+	if (leaf->form != LEAF_PLAIN || leaf->is_incompressible || leaf->size < PLAIN_MIN ||
+	    leaf_has_blobs(leaf))
 		return;
 	const struct tree_node *compressed = compress(leaf, &buffer);
-	if (compressed != NULL)
+	if (compressed != NULL) {
 		tree_put_compressed(a, t, c, compressed);
-	else if (tree_own(a, t, c))
+	} else if (tree_own(a, t, c)) {
+		tree_fit_leaf(a, t, c);
 		c->at[0].node->is_incompressible = true;
+	}
 }
 
 /* The ranks of the leaves that are to be compressed. */

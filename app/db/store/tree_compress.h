@@ -8,6 +8,9 @@
 #pragma once
 #include "app/db/store/tree.h"
 
+/* A greater depth counts as this one, because each write visits so many leaves at each end. */
+constexpr uint32_t COMPRESS_DEPTH_MAX = 64;
+
 /* Returns the plain form of a compressed leaf, which lies in the buffer. */
 struct tree_node *leaf_decompress(const struct tree_node *leaf, struct leaf_buffer *buffer);
 

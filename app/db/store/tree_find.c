@@ -1,4 +1,5 @@
 /* app/db/store/tree_find.c - the searches and cursors of tree.h, which change nothing. */
+#include "app/db/store/key_search.h"
 #include "app/db/store/order.h"
 #include "app/db/store/tree_compress.h"
 #include "app/db/store/tree_inner.h"
@@ -91,9 +92,9 @@ is_above(const struct child *child, uint64_t key, struct span name)
 }
 
 /* Prefetches the first names of those leaves that a binary search among these may read in its next
- * three steps, and whose keys will not decide it. So it waits for memory twice, not six times. */
+ * three steps. So it waits for memory twice, not six times. */
 static NOINLINE void
-prefetch_first_names(const struct child *all, unsigned from, unsigned to, uint64_t key)
+prefetch_first_names(const struct child *all, unsigned from, unsigned to)
 {
 	constexpr unsigned PROBES = 7;
 	struct {
@@ -107,8 +108,7 @@ prefetch_first_names(const struct child *all, unsigned from, unsigned to, uint64
 			continue;
 		ranges[2 * i + 1] = (typeof(*ranges)){ranges[i].from, middle};
 		ranges[2 * i + 2] = (typeof(*ranges)){middle + 1, ranges[i].to};
-		if (all[middle].key == key)
-			prefetch_line(leaves[count++] = all[middle].node);
+		prefetch_line(leaves[count++] = all[middle].node);
 	}
 	while (count-- > 0)
 		leaf_prefetch_texts(leaves[count], 0, 0);
@@ -118,14 +118,23 @@ prefetch_first_names(const struct child *all, unsigned from, unsigned to, uint64
 static inline unsigned
 choose_child(const struct tree_node *n, uint64_t key, struct span name, bool is_uncached)
 {
-	unsigned from = 1, to = n->count;
-	for (unsigned step = 0, prefetched = 0; from < to; step++) {
+	const struct child *all = children(n);
+	unsigned from = keys_below(&all->key, sizeof(*all), n->count, key), to;
+	from += from == 0;
+	if (from == n->count || all[from].key != key)
+		return from - 1;
+	to = key == UINT64_MAX ? n->count : keys_below(&all->key, sizeof(*all), n->count, key + 1);
+	uint64_t prefix = shape_has_prefixes(n->shape) ? name_prefix(name) : 0;
+	from += keys_below(&all[from].prefix, sizeof(*all), to - from, prefix);
+	if (from == to || all[from].prefix != prefix)
+		return from - 1;
+	while (all[to - 1].prefix != prefix)
+		to--;
+	for (unsigned step = 0; from < to; step++) {
 		unsigned middle = (from + to) / 2;
-		if (is_uncached && children(n)[middle].key == key && step >= prefetched) {
-			prefetch_first_names(children(n), from, to, key);
-			prefetched = step + 3;
-		}
-		if (is_above(&children(n)[middle], key, name))
+		if (is_uncached && step % 3 == 0 && to - from > 1)
+			prefetch_first_names(all, from, to);
+		if (begins_above(all[middle].node, name))
 			to = middle;
 		else
 			from = middle + 1;
@@ -192,25 +201,26 @@ struct descent {
 /* The binary searches take each of their steps together, and have no branch that depends on a key.
  * So the processor overlaps them. */
 static void
-choose_children(struct descent *all, const struct tree_hint *hints, unsigned count, unsigned widest)
+choose_children(struct descent *all, uint64_t zero, const struct tree_hint *hints, unsigned count,
+		unsigned widest)
 {
 	for (unsigned step = 1u << (31 - __builtin_clz(widest)); step > 0; step /= 2)
 		for (unsigned k = 0; k < count; k++) {
 			const struct child *at = all[k].at, *last = all[k].last;
 			const struct child *probe = at + step < last ? at + step : last;
-			uintptr_t taken = -(uintptr_t)(probe->key <= hints[k].key);
+			uintptr_t taken = -(uintptr_t)(probe->key - zero <= hints[k].key);
 			all[k].at = (const void *)((uintptr_t)at +
 						   (((uintptr_t)probe - (uintptr_t)at) & taken));
 		}
 }
 
 void
-tree_prefetch_group(const struct tree *t, struct tree_hint *hints, unsigned count, bool writes)
+tree_descend_group(const struct tree *t, uint64_t zero, struct tree_hint *hints, unsigned count,
+		   const struct tree_node **nodes)
 {
-	const struct tree_node *nodes[TREE_GROUP_MAX];
 	struct descent all[TREE_GROUP_MAX];
 	const size_t place = leaf_place_size(t->shape);
-	DASSERT(count <= TREE_GROUP_MAX && shape_is_by_hash(t->shape));
+	DASSERT(count <= TREE_GROUP_MAX);
 	for (unsigned k = 0; k < count; k++) {
 		nodes[k] = t->root;
 		all[k] = (struct descent){.high = UINT32_MAX};
@@ -222,12 +232,13 @@ tree_prefetch_group(const struct tree *t, struct tree_hint *hints, unsigned coun
 			all[k].last = all[k].at + nodes[k]->count - 1;
 			widest |= nodes[k]->count - 1u;
 		}
-		choose_children(all, hints, count, widest);
+		choose_children(all, zero, hints, count, widest);
 		for (unsigned k = 0; k < count; k++) {
 			struct descent *d = &all[k];
 			hints[k].child[level] = (uint8_t)(d->at - children(nodes[k]));
-			d->low = d->at->key < hints[k].key ? (uint32_t)d->at->key : hints[k].key;
-			d->high = d->at < d->last ? (uint32_t)d->at[1].key : d->high;
+			uint32_t first = (uint32_t)(d->at->key - zero);
+			d->low = first < hints[k].key ? first : hints[k].key;
+			d->high = d->at < d->last ? (uint32_t)(d->at[1].key - zero) : d->high;
 			nodes[k] = d->at->node;
 			prefetch_line(nodes[k]);
 			if (level > 1)
@@ -239,6 +250,14 @@ tree_prefetch_group(const struct tree *t, struct tree_hint *hints, unsigned coun
 			prefetch_line(near + CACHE_LINE / 2);
 		}
 	}
+}
+
+void
+tree_prefetch_group(const struct tree *t, struct tree_hint *hints, unsigned count, bool writes)
+{
+	const struct tree_node *nodes[TREE_GROUP_MAX];
+	DASSERT(shape_is_by_hash(t->shape));
+	tree_descend_group(t, 0, hints, count, nodes);
 	for (unsigned k = 0; k < count; k++)
 		hints[k].item =
 			(uint16_t)leaf_prefetch_near(nodes[k], hints[k].item, hints[k].key, writes);
@@ -289,6 +308,36 @@ prefetch_leaf(const struct tree *t, const struct child *child, uint64_t key)
 					      (whole ? leaf_usual_max(t->shape) : places));
 }
 
+void
+tree_prefetch_beyond(const struct tree *t, const struct tree_cursor *c, uint64_t items,
+		     bool backwards)
+{
+	if (t->count < TREE_UNCACHED_MIN)
+		return;
+	const struct tree_node *parent = c->at[1].node;
+	unsigned here = backwards ? c->at[0].index + 1 : c->at[0].node->count - c->at[0].index;
+	unsigned next = c->at[1].index + (backwards ? UINT32_MAX : 1);
+	if (items > here && next < parent->count)
+		prefetch_leaf(t, &children(parent)[next], 0);
+}
+
+void
+tree_prefetch_finds(const struct tree *t, const struct item *wanted, unsigned count)
+{
+	const struct child root = {.node = t->root}, *at[TREE_GROUP_MAX];
+	for (unsigned k = 0; k < count; k++)
+		at[k] = &root;
+	for (unsigned level = t->root->level; level > 0; level--)
+		for (unsigned k = 0; k < count; k++) {
+			const struct tree_node *n = at[k]->node;
+			at[k] = &children(n)[choose_child(n, wanted[k].key, wanted[k].name, false)];
+			size_t size = level == 1 ? at[k]->items * leaf_place_size(t->shape)
+						 : TREE_CHILDREN_MAX * sizeof(struct child);
+			if (level <= 2 && (k == 0 || at[k] != at[k - 1]))
+				prefetch_to_read(at[k]->node, at[k]->node->bytes + size);
+		}
+}
+
 bool
 tree_find(const struct tree *t, uint64_t key, struct span name, struct tree_cursor *c)
 {
@@ -309,9 +358,69 @@ tree_find(const struct tree *t, uint64_t key, struct span name, struct tree_curs
 			if (is_uncached)
 				prefetch_leaf(t, &children(n)[c->at[1].index], key);
 		}
-		stand_at(c, n, leaf_search(n, key, name, &found));
+		stand_at(c, n, leaf_search(n, LEAF_NO_GUESS, key, name, &found));
 	}
 	leave_end(c);
+	return found;
+}
+
+constexpr unsigned TRAIL_ITEM_BITS = 8;
+constexpr unsigned TRAIL_CHILD_BITS = 6;
+constexpr unsigned TRAIL_LEVELS = 4;
+static_assert(TREE_CHILDREN_MAX == 1u << TRAIL_CHILD_BITS &&
+	      TRAIL_ITEM_BITS + TRAIL_LEVELS * TRAIL_CHILD_BITS == 8 * sizeof(tree_trail));
+
+static inline unsigned
+trail_shift(unsigned level)
+{
+	return TRAIL_ITEM_BITS + (level - 1) * TRAIL_CHILD_BITS;
+}
+
+static tree_trail
+trail_of(const struct tree_cursor *c)
+{
+	tree_trail trail = c->at[0].index < UINT8_MAX ? c->at[0].index : UINT8_MAX;
+	for (unsigned level = 1; level < c->levels && level <= TRAIL_LEVELS; level++)
+		trail |= c->at[level].index << trail_shift(level);
+	return trail;
+}
+
+/* Searches only the leaf at the end of the trail. Returns false if the result may be in another. */
+static bool
+follow(const struct tree *t, tree_trail trail, uint64_t key, struct span name,
+       struct tree_cursor *c, bool *found)
+{
+	struct tree_node *n = t->root;
+	bool is_last = true;
+	c->levels = n->level + 1u;
+	for (unsigned level = n->level; level > 0; level--) {
+		const struct child *all = children(n);
+		unsigned i = trail >> trail_shift(level) & (TREE_CHILDREN_MAX - 1);
+		if (i >= n->count || all[i].key > key || (i + 1 < n->count && all[i + 1].key < key))
+			return false;
+		is_last &= i + 1 == n->count;
+		c->at[level].node = n;
+		c->at[level].index = i;
+		n = all[i].node;
+	}
+	unsigned guess = trail & UINT8_MAX;
+	unsigned index = leaf_search(n, guess < n->count ? guess : n->count - 1u, key, name, found);
+	if (!*found && (index == 0 || (index == n->count && !is_last)))
+		return false;
+	stand_at(c, n, index);
+	return true;
+}
+
+bool
+tree_find_by_trail(const struct tree *t, tree_trail *trail, uint64_t key, struct span name,
+		   struct tree_cursor *c)
+{
+	bool found;
+	if (t->root == nullptr)
+		return tree_find(t, key, name, c);
+	if (t->root->level > TRAIL_LEVELS || !follow(t, *trail, key, name, c, &found))
+		found = tree_find(t, key, name, c);
+	*trail = trail_of(c);
 	return found;
 }
 

@@ -5,7 +5,7 @@
 
 struct child {
 	struct tree_node *node;
-	uint64_t key; /* of its first item */
+	uint64_t key, prefix; /* of its first item */
 	uint64_t items;
 };
 
@@ -27,6 +27,36 @@ first_key(const struct tree_node *n)
 	if (n->level > 0)
 		return children(n)[0].key;
 	return n->count > 0 ? leaf_key(n, 0) : 0; /* an empty leaf will get an item */
+}
+
+/* Returns the first eight bytes of a name as a number. A greater one means a greater name. */
+static inline uint64_t
+name_prefix(struct span name)
+{
+	uint64_t prefix = 0;
+	if (name.len >= sizeof(prefix))
+		return load_be64(name.at);
+	for (size_t i = 0; i < name.len; i++)
+		prefix |= (uint64_t)name.at[i] << (56 - 8 * i);
+	return prefix;
+}
+
+/* Scores and times are often equal. A search among those then seldom has to read other leaves. */
+static inline bool
+shape_has_prefixes(struct shape shape)
+{
+	return shape.key_size == sizeof(uint64_t) && shape.key_form == KEY_PLAIN;
+}
+
+static inline uint64_t
+first_prefix(const struct tree_node *n)
+{
+	struct digits digits;
+	if (n->level > 0)
+		return children(n)[0].prefix;
+	return shape_has_prefixes(n->shape) && n->count > 0
+		       ? name_prefix(leaf_item(n, 0, 0, &digits).name)
+		       : 0;
 }
 
 static inline size_t
@@ -65,6 +95,10 @@ leave_end(struct tree_cursor *c)
 	tree_next(c);
 }
 
+/* The first part of tree_prefetch_group(), which reads no leaves but writes them to nodes. zero is
+ * the key of the hash 0. */
+void tree_descend_group(const struct tree *t, uint64_t zero, struct tree_hint *hints,
+			unsigned count, const struct tree_node **nodes);
 /* Gives long texts a blob, and adds a reference to each blob of the item. Returns false if there is
  * no memory; the item then holds no reference. */
 bool tree_ref_texts(struct allocator *a, struct shape shape, struct item *item);
@@ -73,7 +107,10 @@ void tree_drop_texts(struct allocator *a, const struct item *item);
  * unshared. Without memory it frees that leaf, and returns false. */
 bool tree_replace_leaf(struct allocator *a, struct tree *t, struct tree_cursor *c,
 		       struct tree_node *leaf);
-/* These do so with a copy of a compressed leaf, and with the plain form of the cursor's. */
+/* Moves the leaf to a smaller allocation, if one has room for its items and memory is free. The
+ * path must be unshared. */
+void tree_fit_leaf(struct allocator *a, struct tree *t, struct tree_cursor *c);
+/* These work as tree_replace_leaf(), with a copy of a compressed leaf, and with the plain form of the cursor's. */
 bool tree_put_compressed(struct allocator *a, struct tree *t, struct tree_cursor *c,
 			 const struct tree_node *leaf);
 bool tree_decompress(struct allocator *a, struct tree *t, struct tree_cursor *c);

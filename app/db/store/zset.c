@@ -24,7 +24,7 @@ zset_find(const struct collection_rules *rules, const struct collection *c, stru
 		place->found = tree_find_linear(&c->scores, name, &place->at);
 	} else {
 		place->key = hint != nullptr ? hint->key : name_key(rules, name);
-		place->found = zset_index_find(c, name, place);
+		place->found = zset_index_find(c, name, hint, place);
 	}
 	if (place->found)
 		place->score = key_score(leaf_key(place->at.at[0].node, place->at.at[0].index));

@@ -28,11 +28,29 @@ find_zone(const struct zset_index *x, uint32_t id, struct tree_cursor *at)
 
 /* Sets the cursor to a zone's first member, and returns how many it has. */
 static unsigned
+seek_first(const struct collection *c, const struct item *zone, struct tree_cursor *at)
+{
+	tree_find(&c->scores, load_le64(zone->value.at), zone->name, at);
+	tree_prefetch_beyond(&c->scores, at, zone->value.at[COUNT_AT], false);
+	return zone->value.at[COUNT_AT];
+}
+
+static unsigned
 seek_members(const struct collection *c, uint32_t id, struct tree_cursor *at)
 {
 	struct item zone = find_zone(c->index, id, at);
-	tree_find(&c->scores, load_le64(zone.value.at), zone.name, at);
-	return zone.value.at[COUNT_AT];
+	return seek_first(c, &zone, at);
+}
+
+/* A fence with a name lies among equal scores, so the member probably has that score too. */
+static bool
+find_in_zone(const struct collection *c, uint32_t id, struct span name, struct tree_cursor *at)
+{
+	struct item zone = find_zone(c->index, id, at);
+	if (zone.name.len > 0 && tree_find(&c->scores, load_le64(zone.value.at), name, at))
+		return true;
+	uint64_t left = seek_first(c, &zone, at);
+	return tree_find_within(at, name, false, &left, nullptr);
 }
 
 /* Finds the zone to which an item of the scores belongs. Returns false if all begin behind it. */
@@ -139,29 +157,57 @@ pass_twins(struct tree_cursor *entry, uint32_t hash, uint32_t id)
 
 /* Finds the entry of an item of the scores. */
 static void
-seek_entry(const struct zset_index *x, const struct item *item, uint32_t hash,
+seek_entry(const struct zset_index *x, const struct item *item, const struct tree_hint *hint,
 	   struct tree_cursor *entry)
 {
 	uint32_t id;
-	label_seek(&x->entries, hash, entry);
-	tree_next(entry);
-	bool has_twin = label_has_hash(entry, hash);
-	tree_prev(entry);
-	if (has_twin && zone_of(x, item, &id))
-		pass_twins(entry, hash, id);
+	label_seek_hinted(&x->entries, hint, entry);
+	if (label_may_have_twin(entry) && zone_of(x, item, &id))
+		pass_twins(entry, hint->key, id);
 }
 
 bool
-zset_index_find(const struct collection *c, struct span name, struct zset_place *place)
+zset_index_find(const struct collection *c, struct span name, const struct tree_hint *hint,
+		struct zset_place *place)
 {
 	struct tree_cursor *entry = &place->entry;
-	label_seek(&c->index->entries, place->key, entry);
-	for (; label_has_hash(entry, place->key); tree_next(entry)) {
-		uint64_t left = seek_members(c, label_at(entry), &place->at);
-		if (tree_find_within(&place->at, name, false, &left, nullptr))
+	if (hint != nullptr)
+		label_seek_hinted(&c->index->entries, hint, entry);
+	else
+		label_seek(&c->index->entries, place->key, entry);
+	for (; label_has_hash(entry, place->key); tree_next(entry))
+		if (find_in_zone(c, label_at(entry), name, &place->at))
 			return true;
-	}
 	return false;
+}
+
+void
+zset_index_prefetch(const struct collection *c, struct tree_hint *hints, const struct span *names,
+		    uint32_t stride, unsigned count)
+{
+	const struct zset_index *x = c->index;
+	struct tree_hint zones[TREE_GROUP_MAX];
+	struct item wanted[TREE_GROUP_MAX];
+	struct tree_cursor at;
+	unsigned known = 0;
+	label_prefetch_group(&x->entries, hints, count);
+	if (c->scores.count < TREE_UNCACHED_MIN)
+		return;
+	for (unsigned i = 0; i < count; i++) {
+		label_seek_hinted(&x->entries, &hints[i], &at);
+		if (!label_has_hash(&at, hints[i].key))
+			continue;
+		zones[known] = (struct tree_hint){.key = label_at(&at)};
+		wanted[known++].name = names[(size_t)i * stride];
+	}
+	tree_prefetch_group(&x->zones, zones, known, false);
+	for (unsigned i = 0; i < known; i++) {
+		tree_find_hinted(&x->zones, &zones[i], NO_NAME, &at);
+		struct item zone = tree_item(&at);
+		wanted[i].key = load_le64(zone.value.at);
+		wanted[i].name = zone.name.len > 0 ? wanted[i].name : NO_NAME;
+	}
+	tree_prefetch_finds(&c->scores, wanted, known);
 }
 
 /* ---- one member ---- */
@@ -174,7 +220,7 @@ halve(struct allocator *a, const struct collection_rules *rules, struct collecti
 	constexpr unsigned HALF = ZONE_MAX / 2;
 	struct zset_index *x = c->index;
 	struct tree_cursor entry;
-	uint32_t hashes[HALF];
+	struct tree_hint hints[HALF];
 	uint8_t *labels[HALF];
 	unsigned done = 0;
 	tree_seek(&c->scores, tree_rank(at) + HALF - 1, at);
@@ -182,14 +228,15 @@ halve(struct allocator *a, const struct collection_rules *rules, struct collecti
 	struct item before = tree_item_in(at, &digits[0]);
 	tree_next(at);
 	struct item first = tree_item_in(at, &digits[1]), fence = fence_between(&before, &first);
-	for (unsigned i = 0; i < HALF; i++, tree_next(at)) {
-		hashes[i] = name_key(rules, tree_item(at).name);
-		label_prefetch(&x->entries, hashes[i], false);
-	}
-	uint32_t id = unused_id(x, &fence, hashes[0]);
+	for (unsigned i = 0; i < HALF; i++, tree_next(at))
+		hints[i] = (struct tree_hint){.key = name_key(rules, tree_item(at).name)};
+	static_assert(HALF % TREE_GROUP_MAX == 0);
+	for (unsigned i = 0; i < HALF; i += TREE_GROUP_MAX)
+		label_prefetch_group(&x->entries, hints + i, TREE_GROUP_MAX);
+	uint32_t id = unused_id(x, &fence, hints[0].key);
 	for (; done < HALF; done++) {
-		label_seek(&x->entries, hashes[done], &entry);
-		pass_twins(&entry, hashes[done], zone.id);
+		label_seek_hinted(&x->entries, &hints[done], &entry);
+		pass_twins(&entry, hints[done].key, zone.id);
 		if (!tree_own(a, &x->entries, &entry))
 			break;
 		labels[done] = label_bytes(&entry);
@@ -244,7 +291,7 @@ zset_index_admit(struct allocator *a, const struct collection_rules *rules, stru
 			return true;
 		if (!divide(a, rules, c, *to, item, place->key))
 			return false;
-		zset_index_find(c, item->name, place);
+		zset_index_find(c, item->name, nullptr, place);
 	}
 }
 
@@ -304,16 +351,16 @@ unsigned
 zset_index_remove_run(struct allocator *a, const struct collection_rules *rules,
 		      struct zset_index *x, const struct item *run, unsigned count)
 {
-	uint32_t hashes[TREE_GROUP_MAX];
+	struct tree_hint hints[TREE_GROUP_MAX];
 	struct tree_cursor entry;
 	struct zone zone = {};
-	for (unsigned i = 0; i < count; i++) {
-		hashes[i] = name_key(rules, run[i].name);
-		if (count > 1 && x->entries.count >= TREE_UNCACHED_MIN)
-			label_prefetch(&x->entries, hashes[i], true);
-	}
-	for (unsigned i = 0; i < count; i++) {
-		seek_entry(x, &run[i], hashes[i], &entry);
+	for (unsigned i = 0; i < count; i++)
+		hints[i] = (struct tree_hint){.key = name_key(rules, run[i].name)};
+	label_prefetch_group(&x->entries, hints, count);
+	for (unsigned i = 0, ahead = 0; i < count; i++) {
+		for (; ahead < count && ahead <= i + LABELS_AHEAD; ahead++)
+			label_prefetch_edit(&x->entries, &hints[ahead]);
+		seek_entry(x, &run[i], &hints[i], &entry);
 		if (!remove_entry(a, x, &entry, &zone))
 			return i;
 	}
@@ -406,26 +453,36 @@ zset_index_create(struct allocator *a, const struct collection_rules *rules, str
 
 /* ---- all members ---- */
 
-/* Finds the member of an entry. Its zone may have twins, so it counts the equal entries before. */
-static struct item
-member_of(const struct collection_rules *rules, const struct collection *c,
-	  const struct tree_cursor *entry, unsigned twins_before, struct item_run *run)
+/* Sets the cursor to the member of an entry, and adds the bytes that it has hashed. The zone may
+ * have twins, so it counts the equal entries before. */
+static void
+seek_member(const struct collection_rules *rules, const struct collection *c,
+	    const struct tree_cursor *entry, unsigned twins_before, struct tree_cursor *at,
+	    size_t *hashed)
 {
 	const uint32_t hash = label_hash_at(entry), id = label_at(entry);
-	struct tree_cursor at;
+	struct item_texts names;
 	unsigned nth = 0;
 	if (twins_before > 0)
-		at = *entry;
-	while (twins_before-- > 0 && tree_prev(&at))
-		nth += label_at(&at) == id;
-	for (unsigned left = seek_members(c, id, &at);;) {
+		*at = *entry;
+	while (twins_before-- > 0 && tree_prev(at))
+		nth += label_at(at) == id;
+	for (unsigned left = seek_members(c, id, at), count;; left -= count) {
 		ASSERT(left > 0);
-		unsigned count = tree_run(&at, left, false, run);
-		for (unsigned i = 0; i < count; i++)
-			if (name_key(rules, run->items[i].name) == hash && nth-- == 0)
-				return run->items[i];
-		tree_pass_run(&at, count, false);
-		left -= count;
+		const struct tree_node *leaf = at->at[0].node;
+		count = leaf->count - at->at[0].index < left ? leaf->count - at->at[0].index : left;
+		count = leaf_texts(leaf, at->at[0].index, at->skip, count, LEAF_NAMES, &names);
+		if (count == 0)
+			names.at[count++] = tree_item(at).name;
+		for (unsigned i = 0; i < count; i++) {
+			*hashed += names.at[i].len;
+			if (name_key(rules, names.at[i]) != hash || nth-- > 0)
+				continue;
+			if (i > 0)
+				tree_pass_run(at, i, false);
+			return;
+		}
+		tree_pass_run(at, count, false);
 	}
 }
 
@@ -433,19 +490,21 @@ uint64_t
 zset_index_scan(const struct collection_rules *rules, const struct collection *c, uint64_t cursor,
 		uint64_t want, void (*visit)(void *owner, const struct item *item), void *owner)
 {
-	struct tree_cursor entry;
-	struct item_run run;
+	constexpr size_t HASHED_PER_WANTED = 64 * ZONE_MAX; /* bytes; long names end a call early */
+	struct tree_cursor entry, at;
 	uint32_t last = 0;
 	unsigned twins = 0;
+	size_t hashed = 0;
 	if (cursor > UINT32_MAX)
 		return 0;
 	label_seek(&c->index->entries, (uint32_t)cursor, &entry);
 	for (uint64_t done = 0; !tree_at_end(&entry); tree_next(&entry), done++) {
 		uint32_t hash = label_hash_at(&entry);
 		twins = done > 0 && hash == last ? twins + 1 : 0;
-		if (done >= want && hash != last)
+		if ((done >= want || hashed / HASHED_PER_WANTED >= want) && hash != last)
 			return hash;
-		struct item item = member_of(rules, c, &entry, twins, &run);
+		seek_member(rules, c, &entry, twins, &at, &hashed);
+		struct item item = tree_item(&at);
 		visit(owner, &item);
 		last = hash;
 	}

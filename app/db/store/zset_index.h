@@ -36,8 +36,12 @@ struct zone {
 /* Gives a small zset an index of its members. Without memory it stays small. */
 bool zset_index_create(struct allocator *a, const struct collection_rules *rules,
 		       struct collection *c);
-/* Returns whether the member whose hash is place->key exists, and sets the place's cursors. */
-bool zset_index_find(const struct collection *c, struct span name, struct zset_place *place);
+/* Returns whether the member whose hash is place->key exists, and sets the place's cursors. hint may be nullptr. */
+bool zset_index_find(const struct collection *c, struct span name, const struct tree_hint *hint,
+		     struct zset_place *place);
+/* As tree_prefetch_group(), for members whose names are stride spans apart. */
+void zset_index_prefetch(const struct collection *c, struct tree_hint *hints,
+			 const struct span *names, uint32_t stride, unsigned count);
 /* As collection_scan(). */
 uint64_t zset_index_scan(const struct collection_rules *rules, const struct collection *c,
 			 uint64_t cursor, uint64_t want,

@@ -708,6 +708,8 @@ remove_ranks(struct members *m, uint64_t from, bool highest, uint64_t want, bool
 		if (!tree_own(a, &m->c->scores, &at))
 			break;
 		count = tree_run(&at, want - removed, highest, &run);
+		if (count < TREE_GROUP_MAX) /* the leaf's last run */
+			tree_prefetch_beyond(&m->c->scores, &at, want - removed, highest);
 		for (unsigned i = 0; w != NULL && i < count; i++) {
 			if (nested)
 				resp_array(w, 2);

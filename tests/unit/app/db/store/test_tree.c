@@ -232,6 +232,22 @@ compare(const struct tree *t, const struct model *m)
 	compare_texts(t, m);
 }
 
+/* With the trail of an earlier search, with its own, and with those of its neighbours. */
+static void
+compare_by_trail(const struct fact *fact, uint32_t rank, bool there)
+{
+	static tree_trail trail;
+	static const int32_t changes[] = {0, 0, 1, -1, 256, -256};
+	uint8_t at[TEXT_MAX];
+	struct tree_cursor c;
+	for (size_t i = 0; i < sizeof(changes) / sizeof(*changes); i++) {
+		trail += (tree_trail)changes[i];
+		ck_assert(tree_find_by_trail(&f.tree, &trail, fact->key, text_of(fact->name, at),
+					     &c) == there &&
+			  tree_rank(&c) == rank && tree_at_end(&c) == (rank == f.model.count));
+	}
+}
+
 /* The place where something happens, in both; name: what is to be inserted. */
 static uint32_t
 choose(struct fact *fact, struct tree_cursor *c, bool *there)
@@ -254,6 +270,8 @@ choose(struct fact *fact, struct tree_cursor *c, bool *there)
 	*there = tree_find(&f.tree, fact->key, text_of(fact->name, at), c);
 	rank = model_search(&f.model, fact->key, fact->name);
 	ck_assert_uint_eq(tree_rank(c), rank);
+	if (!shape_is_by_hash(f.tree.shape))
+		compare_by_trail(fact, rank, *there);
 	ck_assert_int_eq(*there, rank < f.model.count && f.model.at[rank].key == fact->key &&
 					 f.model.at[rank].name == fact->name);
 	return rank;

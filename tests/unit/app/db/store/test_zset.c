@@ -5,6 +5,7 @@
 
 #include "app/db/store/builder.h"
 #include "app/db/store/collection_forms.h"
+#include "app/db/store/lookahead.h"
 #include "app/db/store/zset_index.h"
 #include "tests/unit/app/db/store/limited.h"
 #include "tests/unit/runner.h"
@@ -332,11 +333,49 @@ START_TEST(a_load_stores_each_name_once_and_finds_a_repeated_one)
 }
 END_TEST
 
+/* From TREE_UNCACHED_MIN members on, searches and removals take other paths, which prefetch. */
+START_TEST(groups_of_members_are_found_and_removed_in_a_large_set)
+{
+	constexpr uint32_t COUNT = TREE_UNCACHED_MIN + 2000;
+	constexpr uint32_t GROUP = 40;
+	char texts[GROUP][TEXT_MAX];
+	struct span group[GROUP];
+	for (enum scores scores = 0; scores < SCORES_COUNT; scores++) {
+		struct lookahead ahead;
+		struct zset_place place;
+		struct item_run run;
+		uint32_t found = 0;
+		ck_assert(load(scores, COUNT, 0) == PUT_NEW);
+		while (f.c->scores.count > TREE_UNCACHED_MIN + TREE_GROUP_MAX) {
+			tree_seek(&f.c->scores, prng_below(&f.prng, f.c->scores.count), &place.at);
+			unsigned count = tree_run(&place.at, TREE_GROUP_MAX, false, &run);
+			ck_assert(zset_remove_run(&f.memory.table, &rules, f.c, &place.at,
+						  (struct zset_run){run.items, count, false}) ==
+				  count);
+		}
+		collection_check(f.c);
+		for (uint32_t n = 0; n < COUNT + GROUP; n += GROUP) {
+			for (uint32_t i = 0; i < GROUP; i++)
+				group[i] = member(n + i, texts[i]);
+			lookahead_begin(&ahead, group, 1, GROUP, false);
+			for (uint32_t i = 0; i < GROUP; i++)
+				found +=
+					zset_find(&rules, f.c, group[i],
+						  lookahead_hint(&ahead, &rules, f.c, i), &place) &&
+					span_equal(tree_item(&place.at).name, group[i]);
+		}
+		ck_assert_uint_eq(found, f.c->scores.count);
+		end();
+	}
+}
+END_TEST
+
 int
 main(void)
 {
 	return RUN_CASES("zset", edits_do_what_they_do_in_an_array_and_leave_a_snapshot_alone,
 			 a_scan_visits_each_lasting_member_once_while_scores_change,
 			 twins_in_one_zone_are_told_apart,
-			 a_load_stores_each_name_once_and_finds_a_repeated_one);
+			 a_load_stores_each_name_once_and_finds_a_repeated_one,
+			 groups_of_members_are_found_and_removed_in_a_large_set);
 }

@@ -2,6 +2,7 @@
  * values on two servers, of which one keeps its collections in the plain, allocated form. The other
  * embeds or compresses them, and is sometimes refused memory. */
 #include <stdio.h>
+#include <stdlib.h>
 
 #include "app/db/cmd/values/rdb_value.h"
 #include "app/db/exec/table/command_list.h"
@@ -226,9 +227,57 @@ START_TEST(compressed_lists_behave_as_plain_ones)
 }
 END_TEST
 
+static void
+repeat(const char *form, unsigned times)
+{
+	char line[SESSION_FIXTURE_LINE_MAX];
+	for (unsigned i = 0; i < times; i++) {
+		snprintf(line, sizeof(line), form, i);
+		ck_assert(*session_fixture_line(&ours, line) != '-');
+	}
+}
+
+static long
+memory_of(const char *key)
+{
+	char line[64];
+	snprintf(line, sizeof(line), "MEMORY USAGE %s SAMPLES 0", key);
+	return strtol(session_fixture_line(&ours, line) + 1, NULL, 10);
+}
+
+START_TEST(a_list_shrinks_when_most_elements_are_removed)
+{
+	for (unsigned depth = 0; depth < 2; depth++) {
+		begin(0, 0);
+		repeat(depth ? "CONFIG SET list-compress-depth 1" : "PING", 1);
+		repeat("RPUSH l0 done-done-done-done-done done-done-done-done-done "
+		       "done-done-done-done-done done-done-done-done-done "
+		       "done-done-done-done-done waiting-job-%012u",
+		       3000);
+		long before = memory_of("l0");
+		repeat("LREM l0 0 done-done-done-done-done", 1);
+		ck_assert_int_le(memory_of("l0"), depth ? before : before / 2);
+		end();
+	}
+}
+END_TEST
+
+START_TEST(a_hash_is_embedded_again_without_its_long_value)
+{
+	begin(0, 0);
+	repeat("HSET h%u a 1", 2);
+	repeat("HSET h1 b %0300u", 1);
+	repeat("HDEL h1 b", 1);
+	ck_assert_int_le(memory_of("h1"), memory_of("h0") + 8);
+	end();
+}
+END_TEST
+
 int
 main(void)
 {
 	return RUN_CASES("value_forms", embedded_collections_behave_as_allocated_ones,
-			 compressed_lists_behave_as_plain_ones);
+			 compressed_lists_behave_as_plain_ones,
+			 a_list_shrinks_when_most_elements_are_removed,
+			 a_hash_is_embedded_again_without_its_long_value);
 }
