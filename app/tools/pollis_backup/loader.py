@@ -103,7 +103,10 @@ class Loader:
         """Yields groups of keys: their slot, number and memory, and the size and name of the largest."""
         self.link.ask("SELECT", str(database))
         for first in range(0, SLOT_COUNT, SLOTS_AT_ONCE):
-            slots = self.link.ask("DEBUG", "SLOT-SIZES", str(first), str(first + SLOTS_AT_ONCE - 1), str(self.small_max))
+            with self.link.blamed():
+                slots = self.link.client.ask("DEBUG", "SLOT-SIZES", str(first), str(first + SLOTS_AT_ONCE - 1), str(self.small_max))
+                if not isinstance(slots, list):
+                    raise Refusal(decode(slots))
             for slot, words in enumerate(slots, first):
                 for (count, memory, usage), key in zip(map(GROUP.unpack, words[::2]), words[1::2]):
                     yield slot, count, memory, self.size(database, key, usage), key

@@ -152,6 +152,7 @@ def test_a_lack_of_memory_is_found(lab):
 def test_lists_that_fit_only_compressed_are_restored():
     saved(*(["RPUSH", f"jobs:{n}", *[b"job " * 100] * 500] for n in range(60)))
     with standalone() as (server, address, endpoint):
+        server.set("mine", 1)
         server.config_set("maxmemory", server.info()["used_memory"] + (6 << 20))
         assert "needs about" in refused([address], "--flush", endpoint, "backup")
         server.config_set("list-compress-depth", 1)
