@@ -283,8 +283,10 @@ START_TEST(the_estimate_of_memory_is_close_to_what_a_load_takes)
 		ck_assert_int_eq(load(d, file, &loads, file.len), RDB_KEYS_TAKEN);
 		size_t used = keyspace_used(d->group.servers[0]->keys) - before;
 		double ratio = (double)reads.estimate.bytes / (double)used;
-		ck_assert_msg(ratio > 0.88 && ratio < 1.12, "case %u: %.2f of %zu bytes", i, ratio,
-			      used);
+		/* A table takes 14 to 26 bytes for each key, and the smallest values take 5. */
+		bool is_tiny = types[i % 5] != RDB_TYPE_STRING && used < 45 * reads.estimate.keys;
+		ck_assert_msg(ratio > 0.88 && ratio < (is_tiny ? 1.15 : 1.12),
+			      "case %u: %.2f of %zu bytes", i, ratio, used);
 		server_fixture_close(d);
 	}
 }
