@@ -20,9 +20,12 @@ add_entry(struct rdb_estimate *e, const struct allocator *a, const struct rdb_it
 	  bool is_string)
 {
 	unsigned flags = item->expire_ms != RDB_NO_EXPIRE ? ENTRY_HAS_EXPIRE : 0;
-	if (!is_string) {
-		flags |= ENTRY_HAS_COLLECTION;
-	} else if (item->bytes.len > ENTRY_INLINE_MAX) {
+	if (!is_string) { /* end_value() counts the entry */
+		e->bare_entry = entry_size((uint32_t)item->key.len, 0, flags);
+		e->bytes += TABLE_BYTES;
+		return;
+	}
+	if (item->bytes.len > ENTRY_INLINE_MAX) {
 		flags |= ENTRY_HAS_BLOB;
 		e->bytes += a->usable(a, sizeof(struct blob) + item->bytes.len);
 	}
@@ -64,9 +67,8 @@ end_sample(struct rdb_estimate *e)
 	e->is_building = false;
 	if (c == NULL)
 		return;
-	e->sample.bytes += a->used - used;
-	if (embedded_size(c) > 0)
-		e->sample.bytes = a->usable(a, embedded_size(c));
+	size_t embedded = embedded_size(c);
+	e->sample.bytes = embedded > 0 ? embedded : e->sample.bytes + a->used - used;
 	collection_destroy(a, c);
 	e->kind->samples.weight += e->sample.weight;
 	e->kind->samples.bytes += e->sample.bytes;
@@ -123,14 +125,16 @@ add_part(struct rdb_estimate *e, const struct allocator *a, const struct rdb_tem
 
 /* A huge value may differ from all others of its kind. */
 static void
-end_value(struct rdb_estimate *e)
+end_value(struct rdb_estimate *e, const struct allocator *a)
 {
 	end_sample(e);
 	struct rdb_sample all = e->kind->samples;
 	struct rdb_sample own = {all.weight - e->before.weight, all.bytes - e->before.bytes};
 	struct rdb_sample by = own.weight >= sooner(e->weight, SAMPLE_WEIGHT_MAX) ? own : all;
 	double ratio = by.weight > 0 ? (double)by.bytes / (double)by.weight : 1;
-	e->bytes += (uint64_t)(ratio * (double)e->weight);
+	uint64_t size = (uint64_t)(ratio * (double)e->weight + 0.5);
+	e->bytes += size <= EMBEDDED_LEAF_MAX ? a->usable(a, e->bare_entry + size)
+					      : a->usable(a, e->bare_entry + sizeof(void *)) + size;
 	e->kind->weight += e->weight;
 	e->in_value = false;
 }
@@ -160,7 +164,7 @@ rdb_estimate_add(struct rdb_estimate *e, struct server *server,
 		begin_sample(e, server, templates, item->type);
 	e->weight = greater(e->weight, VALUE_WEIGHT);
 	if (event == RDB_VALUE_END)
-		end_value(e);
+		end_value(e, a);
 	else if (event != RDB_ROOM)
 		add_part(e, a, templates, event, item);
 }

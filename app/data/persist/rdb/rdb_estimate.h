@@ -39,6 +39,7 @@ struct rdb_estimate {                                 /* all zero at first */
 	/* These describe the sample that is being built. */
 	bool is_building;
 	struct rdb_sample sample;
+	size_t bare_entry; /* the size of this value's entry without it */
 	struct rdb_value value;
 };
 
