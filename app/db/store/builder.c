@@ -216,7 +216,7 @@ sort_by_score(struct builder *b)
 }
 
 static bool
-write_first(struct builder *b)
+write_first(struct builder *b, bool is_last)
 {
 	struct collection *c = b->c;
 	if (c->type == VALUE_SET)
@@ -227,7 +227,7 @@ write_first(struct builder *b)
 		c->scores.shape = any_scores;
 	sort_by_score(b);
 	return fill(b, &c->scores, 0) &&
-	       (stays_small(b) || zset_index_enter_staged(b->allocator, c, &b->batch));
+	       (stays_small(b) || zset_index_enter_staged(b->allocator, c, &b->batch, is_last));
 }
 
 /* Returns whether a large zset has one of the batch's names already. */
@@ -264,7 +264,7 @@ merge_scores(struct builder *b)
 	tree_find(&c->scores, first.key, first.name, &at);
 	if (is_before || tree_at_end(&at))
 		return fill(b, &c->scores, is_before ? 0 : c->scores.count) &&
-				       zset_index_enter_staged(b->allocator, c, s)
+				       zset_index_enter_staged(b->allocator, c, s, false)
 			       ? PUT_NEW
 			       : PUT_FULL;
 	for (const struct staged *x = s->items; x < s->items + s->count; x++)
@@ -303,7 +303,7 @@ end_first_batch(struct builder *b)
 }
 
 static enum put_result
-write_batch(struct builder *b)
+write_batch(struct builder *b, bool is_last)
 {
 	enum put_result result;
 	if (b->filler != NULL)
@@ -316,7 +316,7 @@ write_batch(struct builder *b)
 	} else if (is_checked_late(b) && has_repeats(&b->batch)) {
 		result = PUT_OLD;
 	} else {
-		result = write_first(b) ? PUT_NEW : PUT_FULL;
+		result = write_first(b, is_last) ? PUT_NEW : PUT_FULL;
 		end_first_batch(b);
 	}
 	staging_clear(&b->batch, b->allocator);
@@ -326,7 +326,7 @@ write_batch(struct builder *b)
 enum put_result
 builder_end(struct builder *b, struct collection **c)
 {
-	enum put_result result = write_batch(b);
+	enum put_result result = write_batch(b, true);
 	*c = result == PUT_NEW ? b->c : NULL;
 	if (*c != NULL) {
 		free_temporary(b);
@@ -344,7 +344,7 @@ make_room(struct builder *b)
 {
 	struct staging *s = &b->batch;
 	if (s->count >= b->batch_count || s->texts.len >= b->batch_bytes)
-		return write_batch(b);
+		return write_batch(b, false);
 	if (s->count < s->room)
 		return PUT_NEW;
 	uint32_t room = b->expected < b->batch_count ? (uint32_t)b->expected : b->batch_count;

@@ -13,6 +13,7 @@ constexpr size_t COUNT_AT = sizeof(uint64_t);
 static_assert(ZONE_MAX <= UINT8_MAX, "a count is one byte");
 
 static const struct shape ids_by_fence = {.key_size = 8, .has_value = 1, .scattered = 1};
+static const struct item least_fence;
 
 /* ---- zones ---- */
 
@@ -42,12 +43,15 @@ seek_members(const struct collection *c, uint32_t id, struct tree_cursor *at)
 	return seek_first(c, &zone, at);
 }
 
-/* A fence with a name lies among equal scores, so the member probably has that score too. */
+/* A fence with a name lies among equal scores, so the member probably has that score too. But that
+ * search goes beyond the zone, where it could find the member of a later twin. */
 static bool
-find_in_zone(const struct collection *c, uint32_t id, struct span name, struct tree_cursor *at)
+find_in_zone(const struct collection *c, const struct tree_cursor *entry, struct span name,
+	     struct tree_cursor *at)
 {
-	struct item zone = find_zone(c->index, id, at);
-	if (zone.name.len > 0 && tree_find(&c->scores, load_le64(zone.value.at), name, at))
+	struct item zone = find_zone(c->index, label_at(entry), at);
+	if (zone.name.len > 0 && !label_may_have_twin(entry) &&
+	    tree_find(&c->scores, load_le64(zone.value.at), name, at))
 		return true;
 	uint64_t left = seek_first(c, &zone, at);
 	return tree_find_within(at, name, false, &left, nullptr);
@@ -75,13 +79,11 @@ own_zone(struct allocator *a, struct zset_index *x, uint32_t id, struct zone *zo
 	return true;
 }
 
-/* Returns the shortest fence that parts two neighbours. Without one before it, that is first. */
+/* Returns the shortest fence that parts two neighbours. */
 static struct item
 fence_between(const struct item *before, const struct item *first)
 {
 	struct item fence = {.key = first->key, .name = first->name};
-	if (before == nullptr)
-		return fence;
 	size_t len = 0;
 	while (before->key == first->key && len < before->name.len &&
 	       before->name.at[len] == first->name.at[len])
@@ -176,7 +178,7 @@ zset_index_find(const struct collection *c, struct span name, const struct tree_
 	else
 		label_seek(&c->index->entries, place->key, entry);
 	for (; label_has_hash(entry, place->key); tree_next(entry))
-		if (find_in_zone(c, label_at(entry), name, &place->at))
+		if (find_in_zone(c, entry, name, &place->at))
 			return true;
 	return false;
 }
@@ -277,7 +279,7 @@ zset_index_admit(struct allocator *a, const struct collection_rules *rules, stru
 {
 	for (uint32_t id;;) {
 		if (!zone_of(c->index, item, &id)) {
-			if (!add_empty_zone(a, c->index, (struct item){.key = 0}, place->key))
+			if (!add_empty_zone(a, c->index, least_fence, place->key))
 				return false;
 			continue;
 		}
@@ -394,7 +396,7 @@ add_full_zone(struct allocator *a, struct zset_index *x, struct item fence, uint
 }
 
 bool
-zset_index_enter_staged(struct allocator *a, struct collection *c, struct staging *s)
+zset_index_enter_staged(struct allocator *a, struct collection *c, struct staging *s, bool is_only)
 {
 	struct item before = {};
 	uint32_t id;
@@ -402,8 +404,10 @@ zset_index_enter_staged(struct allocator *a, struct collection *c, struct stagin
 		return false;
 	for (uint32_t i = 0; i < s->count;) {
 		struct item first = staging_item(s, &s->items[i]);
-		if (!add_full_zone(a, c->index, fence_between(i > 0 ? &before : nullptr, &first),
-				   s->items[i].hash, s->count - i, &id))
+		struct item fence = i > 0     ? fence_between(&before, &first)
+				    : is_only ? least_fence
+					      : first;
+		if (!add_full_zone(a, c->index, fence, s->items[i].hash, s->count - i, &id))
 			return false;
 		uint32_t end = s->count - i < ZONE_MAX ? s->count : i + ZONE_MAX;
 		before = staging_item(s, &s->items[end - 1]);
@@ -425,7 +429,7 @@ enter_all(struct allocator *a, const struct collection_rules *rules, struct coll
 		struct item item = tree_item_in(&at, &digits[i % 2]);
 		uint32_t hash = name_key(rules, item.name);
 		if (i % ZONE_MAX == 0 &&
-		    !add_full_zone(a, c->index, fence_between(i > 0 ? &before : nullptr, &item),
+		    !add_full_zone(a, c->index, i > 0 ? fence_between(&before, &item) : least_fence,
 				   hash, c->scores.count - i, &id))
 			return false;
 		label_seek(&c->index->entries, hash, &entry);

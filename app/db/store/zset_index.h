@@ -74,5 +74,6 @@ unsigned zset_index_remove_run(struct allocator *a, const struct collection_rule
 bool zset_index_follows(const struct zset_index *x, const struct item *item);
 /* Enters a sorted batch that is before all zones, or behind all of them and their members. The
  * index is created if there is none. The batch's keys and order are lost, and without memory the
- * zset can only be destroyed. */
-bool zset_index_enter_staged(struct allocator *a, struct collection *c, struct staging *s);
+ * zset can only be destroyed. is_only: no other batch has come, or will. */
+bool zset_index_enter_staged(struct allocator *a, struct collection *c, struct staging *s,
+			     bool is_only);

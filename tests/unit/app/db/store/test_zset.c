@@ -120,6 +120,7 @@ compare(struct collection *c, const struct fact *facts)
 {
 	struct tree_cursor at;
 	struct item before = {};
+	struct digits digits[2];
 	uint64_t count = 0;
 	collection_check(c);
 	for (uint32_t n = 0; n < NAMES; n++) {
@@ -130,7 +131,7 @@ compare(struct collection *c, const struct fact *facts)
 	}
 	ck_assert_uint_eq(collection_count(c), count);
 	for (tree_seek(&c->scores, 0, &at); !tree_at_end(&at); tree_next(&at)) {
-		struct item item = tree_item(&at);
+		struct item item = tree_item_in(&at, &digits[count++ % 2]);
 		ck_assert(before.key < item.key ||
 			  (before.key == item.key && name_compare(before.name, item.name) < 0));
 		before = item;
@@ -161,7 +162,7 @@ take_out(uint32_t n)
 static void
 take_out_run(void)
 {
-	struct item run[TREE_GROUP_MAX];
+	struct item_run run;
 	uint32_t which[TREE_GROUP_MAX];
 	struct tree_cursor at;
 	bool backwards = prng_below(&f.prng, 2) == 0;
@@ -170,11 +171,11 @@ take_out_run(void)
 	tree_seek(&f.c->scores, prng_below(&f.prng, collection_count(f.c)), &at);
 	if (!tree_own(&f.memory.table, &f.c->scores, &at))
 		return;
-	unsigned count = tree_run(&at, TREE_GROUP_MAX, backwards, run);
+	unsigned count = tree_run(&at, TREE_GROUP_MAX, backwards, &run);
 	for (unsigned i = 0; i < count; i++)
-		which[i] = number_of(run[i].name);
+		which[i] = number_of(run.items[i].name);
 	count = zset_remove_run(&f.memory.table, &rules, f.c, &at,
-				(struct zset_run){run, count, backwards});
+				(struct zset_run){run.items, count, backwards});
 	for (unsigned i = 0; i < count; i++)
 		f.facts[which[i]].there = false;
 }

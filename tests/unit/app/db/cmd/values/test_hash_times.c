@@ -308,7 +308,8 @@ START_TEST(fields_go_when_their_time_is_over_and_the_last_takes_the_key)
 }
 END_TEST
 
-/* The hash shares its nodes with a snapshot, so that every change allocates. */
+/* The hash is too large for its entry, and shares its nodes with a snapshot. So every change
+ * allocates. */
 START_TEST(a_change_that_finds_no_memory_replies_with_an_error)
 {
 	static const char *const changes[] = {"HGETDEL h FIELDS 1 a", "HGETEX h EX 0 FIELDS 1 a",
@@ -321,6 +322,11 @@ START_TEST(a_change_that_finds_no_memory_replies_with_an_error)
 			struct server_group group;
 			session_fixture_open_group(&t, &group, 1);
 			session_fixture_line(&t, "HSET h a 1 b 2");
+			for (unsigned k = 0; k < 12; k++) {
+				char line[80];
+				snprintf(line, sizeof(line), "HSET h f%u v%050u", k, k);
+				session_fixture_line(&t, line);
+			}
 			struct keyspace *keys = t.server->keys;
 			struct key key;
 			keyspace_key(keys, SPAN("h"), &key);
