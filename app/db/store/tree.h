@@ -109,7 +109,7 @@ bool tree_at_end(const struct tree_cursor *c);
 /* Finds the first item of this name by linear search. Returns false if there is none. */
 bool tree_find_linear(const struct tree *t, struct span name, struct tree_cursor *c);
 /* Moves the cursor to the nearest item of this name, among the *left items that begin with its own
- * and go on in this direction. So many must exist. Subtracts those that it has passed from *left,
+ * and go on in this direction. Backwards, so many must exist. Subtracts those that it has passed from *left,
  * and returns false if it has passed all. The names must be texts. buffer is for tree_open(). */
 bool tree_find_within(struct tree_cursor *c, struct span name, bool backwards, uint64_t *left,
 		      struct leaf_buffer *buffer);

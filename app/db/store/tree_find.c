@@ -467,7 +467,7 @@ bool
 tree_find_within(struct tree_cursor *c, struct span name, bool backwards, uint64_t *left,
 		 struct leaf_buffer *buffer)
 {
-	while (*left > 0) {
+	while (*left > 0 && !tree_at_end(c)) {
 		tree_open(c, buffer);
 		unsigned count = run_length(c, *left, backwards);
 		size_t skip = c->skip;

@@ -2,20 +2,21 @@
  * copy of the names.
  *
  * The order of the members is divided into *zones* of at most ZONE_MAX neighbours. A zone begins at
- * its *fence*: a score, and among equal scores the start of a name.
+ * its *fence*: a score, and among equal scores the start of a name. Its scores are divided into 64
+ * equal *steps*, of which the last is open. A member's *label* is its zone's ID and its step.
  *
- *     entries   hash of a name -> the ID of that member's zone          8 bytes for each member
- *     zones     ID             -> fence, number of members              for a search by name
- *     fences    fence          -> ID                                    for an insertion
+ *     entries   hash of a name -> label                                 8 bytes for each member
+ *     zones     ID             -> fence, size of a step, members        for a search by name
+ *     fences    fence          -> ID, size of a step                    for an insertion
  *
- * A search goes from the hash to the zone, to its fence in the tree of scores, and on through the
+ * A search goes from the hash to the zone, to the step in the tree of scores, and on through the
  * names there. Zones are independent of leaves, so all four trees are copied on write like any.
- * A full zone is halved, and an empty one is removed. Fences never move.
+ * A full zone is halved, and an empty one is removed. Fences and steps never move.
  *
  * Rejected: entries with the score in place of a zone. They are larger, and among equal scores they
  * do not lead to a name, which a scan in the order of the hashes needs.
  *
- * A function that returns false has found no memory, and the index still describes the same members.
+ * A function that returns false has found no memory, and the index describes the same members.
  */
 #pragma once
 #include "app/db/store/collection.h"
@@ -29,14 +30,15 @@ struct zset_index {
 
 /* A zone whose count may be written, until a zone is added or removed. */
 struct zone {
-	uint32_t id;
+	uint32_t label;
 	uint8_t *count; /* nullptr: none */
 };
 
 /* Gives a small zset an index of its members. Without memory it stays small. */
 bool zset_index_create(struct allocator *a, const struct collection_rules *rules,
 		       struct collection *c);
-/* Returns whether the member whose hash is place->key exists, and sets the place's cursors. hint may be nullptr. */
+/* Returns whether the member whose hash is place->key exists, and sets the place's cursors. hint
+ * may be nullptr. */
 bool zset_index_find(const struct collection *c, struct span name, const struct tree_hint *hint,
 		     struct zset_place *place);
 /* As tree_prefetch_group(), for members whose names are stride spans apart. */
