@@ -508,13 +508,18 @@ compare_at(const struct tree_node *leaf, struct shape shape, unsigned index, uin
 	return name_compare(text, name);
 }
 
+struct search_range {
+	unsigned from, to, guess;
+};
+
 /* Searches the items [from, to). It begins with the one at guess and its neighbour, if that is
  * among them. */
 static ALWAYS_INLINE unsigned
-search_as(const struct tree_node *leaf, struct shape shape, unsigned from, unsigned to,
-	  unsigned guess, uint64_t key, struct span name, bool *found)
+search_as(const struct tree_node *leaf, struct shape shape, struct search_range range, uint64_t key,
+	  struct span name, bool *found)
 {
 	struct known_skip known = {};
+	unsigned from = range.from, to = range.to, guess = range.guess;
 	unsigned guesses = guess - from < to - from ? 2 : 0;
 	*found = false;
 	while (from < to) {
@@ -540,13 +545,14 @@ leaf_search(const struct tree_node *leaf, unsigned guess, uint64_t key, struct s
 	const struct shape plain = {.key_size = sizeof(key), .scattered = shape.scattered};
 	unsigned from = 0, to = leaf->count;
 	if (shape.key_size != sizeof(key) || shape.key_form != KEY_PLAIN || to == 0)
-		return search_as(leaf, shape, from, to, LEAF_NO_GUESS, key, name, found);
+		return search_as(leaf, shape, (struct search_range){from, to, LEAF_NO_GUESS}, key,
+				 name, found);
 	if (guess == LEAF_NO_GUESS) { /* mostly, at most one item has this key */
 		from = keys_below(leaf->bytes, leaf->place_size, to, key);
 		if (from + 1 < to && load_le64(place_at(leaf, from + 1)) != key)
 			to = from + 1;
 	}
-	return search_as(leaf, plain, from, to, guess, key, name, found);
+	return search_as(leaf, plain, (struct search_range){from, to, guess}, key, name, found);
 }
 
 unsigned

@@ -89,8 +89,8 @@ bool tree_find_near(const struct tree *t, uint64_t key, struct span name, struct
 /* Prefetches the next leaf in this direction, if so many items from the cursor on reach it. */
 void tree_prefetch_beyond(const struct tree *t, const struct tree_cursor *c, uint64_t items,
 			  bool backwards);
-/* Prefetches the lowest nodes for at most TREE_GROUP_MAX searches by the keys and names of these items.
- * The tree must have several leaves, and not be ordered by hash. */
+/* Prefetches the lowest nodes for at most TREE_GROUP_MAX searches by the keys and names of these
+ * items. The tree must have several leaves, and not be ordered by hash. */
 void tree_prefetch_finds(const struct tree *t, const struct item *wanted, unsigned count);
 /* Prefetches what an insertion with this key reads. The tree must be ordered by hash. */
 void tree_prefetch_insert(const struct tree *t, uint64_t key);
@@ -109,8 +109,9 @@ bool tree_at_end(const struct tree_cursor *c);
 /* Finds the first item of this name by linear search. Returns false if there is none. */
 bool tree_find_linear(const struct tree *t, struct span name, struct tree_cursor *c);
 /* Moves the cursor to the nearest item of this name, among the *left items that begin with its own
- * and go on in this direction. Backwards, so many must exist. Subtracts those that it has passed from *left,
- * and returns false if it has passed all. The names must be texts. buffer is for tree_open(). */
+ * and go on in this direction. Backwards, so many must exist. Subtracts those that it has passed
+ * from *left, and returns false if it has passed all. The names must be texts. buffer is for
+ * tree_open(). */
 bool tree_find_within(struct tree_cursor *c, struct span name, bool backwards, uint64_t *left,
 		      struct leaf_buffer *buffer);
 /* Returns the item, which must exist. Its texts are valid until the next edit. Those made from

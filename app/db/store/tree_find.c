@@ -297,8 +297,8 @@ tree_has_one_key(const struct tree *t, uint64_t *key)
 	return leaf_key(n, n->count - 1u) == *key;
 }
 
-/* A binary search in a leaf of a large tree would wait for one cache line after the other. The texts
- * are read among equal keys, and moved or searched if they are not scattered. */
+/* A binary search in a leaf of a large tree would wait for one cache line after the other. The
+ * texts are read among equal keys, and moved or searched if they are not scattered. */
 static void
 prefetch_leaf(const struct tree *t, const struct child *child, uint64_t key)
 {

@@ -110,7 +110,8 @@ bool tree_replace_leaf(struct allocator *a, struct tree *t, struct tree_cursor *
 /* Moves the leaf to a smaller allocation, if one has room for its items and memory is free. The
  * path must be unshared. */
 void tree_fit_leaf(struct allocator *a, struct tree *t, struct tree_cursor *c);
-/* These work as tree_replace_leaf(), with a copy of a compressed leaf, and with the plain form of the cursor's. */
+/* These work as tree_replace_leaf(), with a copy of a compressed leaf, and with the plain form of
+ * the cursor's. */
 bool tree_put_compressed(struct allocator *a, struct tree *t, struct tree_cursor *c,
 			 const struct tree_node *leaf);
 bool tree_decompress(struct allocator *a, struct tree *t, struct tree_cursor *c);

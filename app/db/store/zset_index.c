@@ -8,15 +8,15 @@
 
 #define NO_NAME ((struct span){nullptr, 0})
 
-/* An item of zones has the fence's name. Its value is the fence's key, the shift and the count. That
- * of an item of fences is the ID and the shift. */
+/* An item of zones has the fence's name. Its value is the fence's key, the shift and the count.
+ * That of an item of fences is the ID and the shift. */
 constexpr size_t SHIFT_AT = sizeof(uint64_t);
 constexpr size_t COUNT_AT = SHIFT_AT + 1;
 static_assert(ZONE_MAX <= UINT8_MAX, "a count is one byte");
 
 constexpr unsigned STEP_BITS = 6;
 constexpr uint32_t STEP_MASK = (1u << STEP_BITS) - 1;
-constexpr uint64_t ZONES_MAX = (UINT32_MAX >> STEP_BITS) / 4 * 3; /* 1.6 billion members or more */
+constexpr uint32_t ZONES_MAX = (UINT32_MAX >> STEP_BITS) / 4 * 3; /* 1.6 billion members or more */
 
 static const struct shape ids_by_fence = {.key_size = 8, .has_value = 1, .scattered = 1};
 static const struct item least_fence;
@@ -130,8 +130,8 @@ fence_between(const struct item *before, const struct item *first)
 	return fence;
 }
 
-/* Returns the scale for a new zone whose keys probably reach so far beyond its fence. IDs are evenly
- * spread, as the tree of zones needs. hash is that of any of its members. */
+/* Returns the scale for a new zone whose keys probably reach so far beyond its fence. IDs are
+ * evenly spread, as the tree of zones needs. hash is that of any of its members. */
 static struct scale
 new_scale(const struct zset_index *x, const struct item *fence, uint64_t reach, uint32_t hash)
 {
@@ -553,7 +553,8 @@ uint64_t
 zset_index_scan(const struct collection_rules *rules, const struct collection *c, uint64_t cursor,
 		uint64_t want, void (*visit)(void *owner, const struct item *item), void *owner)
 {
-	constexpr size_t HASHED_PER_WANTED = 64 * ZONE_MAX; /* bytes; long names end a call early */
+	constexpr size_t HASHED_PER_WANTED =
+		(size_t)64 * ZONE_MAX; /* bytes; long names end a call early */
 	struct tree_cursor entry, at;
 	uint32_t last = 0;
 	unsigned twins = 0;

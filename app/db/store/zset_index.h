@@ -59,7 +59,8 @@ bool zset_index_admit(struct allocator *a, const struct collection_rules *rules,
 /* Enters a new member in that zone. */
 bool zset_index_enter(struct allocator *a, struct zset_index *x, struct zset_place *place,
 		      struct zone to);
-/* Prepares an old member's move to that zone, and sets *from. zset_index_move() then completes it. */
+/* Prepares an old member's move to that zone, and sets *from. zset_index_move() then completes
+ * it. */
 bool zset_index_own(struct allocator *a, struct zset_index *x, struct zset_place *place,
 		    struct zone to, struct zone *from);
 void zset_index_move(struct allocator *a, struct zset_index *x, const struct zset_place *place,

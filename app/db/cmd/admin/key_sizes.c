@@ -84,7 +84,7 @@ debug_slot_sizes(struct server *server, const struct call *call, struct resp_wri
 		return;
 	}
 	resp_array(w, (size_t)(last - first + 1));
-	for (uint16_t slot = (uint16_t)first; slot <= last; slot++) {
+	for (uint16_t slot = (uint16_t)first; slot <= (uint16_t)last; slot++) {
 		struct survey s = {.server = server, .w = w, .small_max = (uint64_t)large};
 		keyspace_slot_visit(server->keys, slot, count_key, &s);
 		resp_array(w, 2 * (s.large_count + (s.small.count > 0)));

@@ -3,6 +3,7 @@
 
 #include "app/db/cmd/values/members.h"
 #include "app/db/exec/table/command_list.h"
+#include "proto/base/assert.h"
 
 #define ERROR_NO_KEY       "ERR no such key"
 #define ERROR_OUT_OF_RANGE "ERR index out of range"
@@ -684,6 +685,7 @@ block_element(struct block *b, uint64_t index)
 		tree_prev(&b->at);
 	else
 		tree_seek(&b->source, rank, &b->at);
+	ASSERT(b->at.levels > 0);
 	b->rank = rank;
 	return tree_open_item(&b->at, b->buffer).name;
 }
