@@ -72,7 +72,7 @@ def copies_go_their_own_way(ours):
 def fill_large(ours):
     for begin in range(0, LARGE, 1000):
         ours.hset("h:large", mapping={f"field {i}": i for i in range(begin, begin + 1000)})
-        ours.rpush("l:large", *range(begin, begin + 1000))
+        ours.rpush("l:large", *(f"item {i}" for i in range(begin, begin + 1000)))
         ours.zadd("z:large", {f"member {i}": i / 3 for i in range(begin, begin + 1000)})
 
 
