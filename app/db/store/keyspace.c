@@ -757,7 +757,7 @@ keyspace_detach(struct keyspace *ks, const struct key *key, struct entry **e,
 }
 
 /* Gives *e room for an embedded collection of size bytes, or returns false. An entry stays if it is
- * at most an eighth too large. One that only saves memory does not overdraw. */
+ * at most an eighth too large, or if a new one would only save memory while none is free. */
 static bool
 fit_entry(struct keyspace *ks, const struct key *key, struct entry **e, size_t size)
 {
@@ -771,9 +771,9 @@ fit_entry(struct keyspace *ks, const struct key *key, struct entry **e, size_t s
 		(*e)->value_len = size & 0x1fffu;
 		return true;
 	}
-	enum overdraw before = allocator_allow(a, grows ? a->overdraws : OVERDRAW_NONE);
-	struct entry *other = entry_like(ks, *e, size, ENTRY_HAS_ITEMS);
-	allocator_allow(a, before);
+	struct entry *other = grows || !allocator_is_exhausted(a)
+				      ? entry_like(ks, *e, size, ENTRY_HAS_ITEMS)
+				      : NULL;
 	if (other != NULL)
 		exchange(ks, key, e, other);
 	return other != NULL || (is_embedded && !grows);
