@@ -85,7 +85,8 @@ def measure_shape(everyone: list[LocalServer], shape: Shape, rounds: int, before
                        for server in everyone]
         elif number == 0 or is_work:
             batches = [render(shape, shape.request, shape.requests, NAMED, seed)] * len(everyone)
-        for server, batch, its_seconds in zip(everyone, batches, seconds):
+        # The first server of a round takes about 6 % longer, so the order changes.
+        for server, batch, its_seconds in [*zip(everyone, batches, seconds)][::-1 if number % 2 else 1]:
             if shape.refills and number > 0:
                 refill(server, fill)
             with subscribers(server, shape):
